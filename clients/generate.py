@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Writes the types and calls of both clients from the OpenAPI document, and the synchronous Python modules from the asynchronous ones.
 
+scripts/generate runs it. For a running web node:
+
     curl "$API/v1/openapi.json" | clients/generate.py -
 """
 
@@ -13,12 +15,6 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 NOTICE = "Written by clients/generate.py. Do not edit."
-# The document has decimals as plain strings. These fields hold one, or lists of them.
-DECIMALS = set(
-    """amount ask asks available averagePrice balance bid bids change changePercent close credits debits displayQuantity fee filledQuantity
-    from high highestPrice imbalanceQuantity last lastPrice lot low lowestPrice makerFee matchedQuantity max_balance min_balance minimumValue
-    open price quantity remainingQuantity required stopPrice takerFee tick value volume withheld""".split()
-)
 # Only coordinators use these.
 INTERNAL = ("/v1/wallet/links/", "/v1/wallet/sent")
 
@@ -40,6 +36,12 @@ def type_of(schema, words):
     if kind == "array":
         return words[kind].format(type_of(schema.get("items") or schema["prefixItems"][0], words))
     return words[kind]
+
+
+def is_decimal(schema):
+    """Whether a field holds an exact decimal, or lists of them."""
+    items = schema.get("items") or schema.get("prefixItems", [None])[0]
+    return schema.get("format") == "decimal" or bool(items and is_decimal(items))
 
 
 class Document:
@@ -97,13 +99,14 @@ def snake(name):
 def python_types(document):
     yield f'"""The types of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom decimal import Decimal'
     yield "from typing import Any, Literal, NotRequired, TypeAlias, TypedDict\n"
-    yield f"DECIMAL_FIELDS = frozenset({json.dumps(sorted(DECIMALS))})"
+    decimals = {field for schema in document.schemas.values() for field, its, _ in document.fields(schema) if is_decimal(its)}
+    yield f"DECIMAL_FIELDS = frozenset({json.dumps(sorted(decimals))})"
     for name in document.names:
         schema = document.schemas[name]
         decimal = PYTHON | {"string": "Decimal | str" if name in document.inputs else "Decimal"}
         fields = {}
         for field, its, is_required in document.fields(schema):
-            kind = type_of(its, decimal if field in DECIMALS else PYTHON)
+            kind = type_of(its, decimal if is_decimal(its) else PYTHON)
             fields[field] = (kind if is_required else f"NotRequired[{kind}]", about(its))
         if not fields:
             yield f"\n\n{name}: TypeAlias = {type_of(schema, PYTHON)!r}"
@@ -167,7 +170,7 @@ def typescript_types(document):
         yield f"export interface {name} {{"
         for field, its, is_required in fields:
             yield from [f"  /** {about(its)} */"] * bool(about(its))
-            yield f"  {field}{'' if is_required else '?'}: {type_of(its, TYPESCRIPT | {'string': 'Decimal'} if field in DECIMALS else TYPESCRIPT)};"
+            yield f"  {field}{'' if is_required else '?'}: {type_of(its, TYPESCRIPT | {'string': 'Decimal'} if is_decimal(its) else TYPESCRIPT)};"
         yield "}"
 
 
@@ -228,7 +231,7 @@ def main():
         if not options.check:
             path.write_text(text, encoding="utf-8")
         elif path.read_text(encoding="utf-8") != text:
-            sys.exit(f"{path} is outdated: run clients/generate.py")
+            sys.exit(f"{path} is outdated: run scripts/generate")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day. Histories take `since`, `limit`, and the params `until` and `paginate`.
-New programs should use `lockstep_client.ccxt` (docs/reference/clients.md), which adds fees of orders, `quoteVolume` and asyncio.
+This file is frozen: it keeps working for the programs that import it, but gains no new features. New programs should use
+`lockstep_client.ccxt` (docs/reference/clients.md).
 """
 
 import os

@@ -1,4 +1,4 @@
-"""A typed client for Lockstep, which needs nothing but Python 3.11. Written by generate.py; do not edit it."""
+"""A typed client for Lockstep, which needs nothing but Python 3.11. It is frozen: see README.md."""
 
 from __future__ import annotations
 

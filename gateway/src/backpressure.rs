@@ -129,8 +129,8 @@ impl Backpressure {
     /// The reason to shed new orders now, if any.
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
-        let engine_backlog = self.waiting_for(now, self.hot.map(|hot| hot.engine), committed);
-        let successor_backlog = self.waiting_for(now, self.hot.and_then(|hot| hot.successor), committed);
+        let engine_backlog = self.estimate_backlog(now, self.hot.map(|hot| hot.engine), committed);
+        let successor_backlog = self.estimate_backlog(now, self.hot.and_then(|hot| hot.successor), committed);
         let (engine_lags, successor_lags) =
             (self.engine.update(engine_backlog), self.successor.update(successor_backlog));
         if successor_lags {
@@ -161,7 +161,7 @@ impl Backpressure {
     /// Estimates an engine's backlog of committed frames. While its last report is fresh, frames committed
     /// since then are assumed to be in flight. Once the report is stale, the engine is assumed to have
     /// executed nothing since.
-    fn waiting_for(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
+    fn estimate_backlog(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
         let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
         if now.since(report.at) < self.limits.report_validity {
             report.waiting

@@ -18,12 +18,12 @@ const SHUTDOWN_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
 pub(crate) struct DuplicateProcessCheck {
     control: ControlGroup,
     /// How long without a heartbeat before concluding that no other process is running.
-    silence: Nanos,
+    heartbeat_timeout: Nanos,
     until: Nanos,
     /// The other process's address, and when it was first seen.
     other: Option<(SocketAddr, Nanos)>,
     /// Whether the other process was still running after `SHUTDOWN_TIMEOUT`.
-    goes_on: bool,
+    is_still_running: bool,
     /// Signals that this process has been asked to shut down.
     shutdown: Shutdown,
     /// Signals that the check is finished, which stops its duty cycle.
@@ -38,13 +38,13 @@ impl Duty for DuplicateProcessCheck {
                 tracing::warn!(%address, "another process runs as this gateway: waiting for it to end");
             }
             let (_, first) = *self.other.get_or_insert((address, now));
-            self.goes_on = now.since(first) >= SHUTDOWN_TIMEOUT;
-            self.until = now.saturating_add(self.silence);
+            self.is_still_running = now.since(first) >= SHUTDOWN_TIMEOUT;
+            self.until = now.saturating_add(self.heartbeat_timeout);
         }
         // Drain the messages that queued up during initialisation before concluding that there is no other
         // process.
         let is_silent = work == 0 && self.until <= now;
-        if self.goes_on || is_silent || self.shutdown.requested() {
+        if self.is_still_running || is_silent || self.shutdown.requested() {
             self.done.request();
         }
         Ok(work)
@@ -64,13 +64,13 @@ impl DuplicateProcessCheck {
     pub(crate) fn begin(started: &Started) -> anyhow::Result<Self> {
         let Started { description: configuration, node, clock, shutdown, .. } = started;
         let control = configuration.control_group(node)?;
-        let silence = Nanos(SILENT_INTERVALS * configuration.timing.present().0);
+        let heartbeat_timeout = Nanos(SILENT_INTERVALS * configuration.timing.present().0);
         Ok(Self {
             control,
-            silence,
-            until: clock.now().saturating_add(silence),
+            heartbeat_timeout,
+            until: clock.now().saturating_add(heartbeat_timeout),
             other: None,
-            goes_on: false,
+            is_still_running: false,
             shutdown: shutdown.clone(),
             done: Shutdown::default(),
         })
@@ -85,7 +85,7 @@ impl DuplicateProcessCheck {
         let done = self.done.clone();
         node::run(&mut self, *clock, node.thread(0), &done)?;
         let Some((address, _)) = self.other else { return Ok(()) };
-        if !self.goes_on {
+        if !self.is_still_running {
             tracing::info!(%address, "the other process has ended");
             return Ok(());
         }

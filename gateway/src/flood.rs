@@ -11,18 +11,18 @@ const MIN_BYTES: usize = 1 << 10;
 #[derive(Debug)]
 pub(crate) struct FloodWindow {
     /// The initial limit on unanswered requests. Nothing is shed as long as clients stay within it.
-    ordinary: usize,
+    initial_limit: usize,
     /// The current limit on unanswered requests, or `None` when there is no flood.
     current: Option<usize>,
 }
 
 impl FloodWindow {
-    pub(crate) fn new(ordinary: usize) -> Self {
-        Self { ordinary, current: None }
+    pub(crate) fn new(initial_limit: usize) -> Self {
+        Self { initial_limit, current: None }
     }
 
     pub(crate) fn set_flooded(&mut self, is_flooded: bool) {
-        self.current = is_flooded.then(|| self.current.unwrap_or(self.ordinary));
+        self.current = is_flooded.then(|| self.current.unwrap_or(self.initial_limit));
     }
 
     /// Whether to reject the new orders in a read of `bytes` bytes from one client, given the gateway's total
@@ -32,7 +32,7 @@ impl FloodWindow {
         if is_exceeded {
             // Halve the limit for the rest of the flood. This leaves capacity for other clients and gateways,
             // and shorter queues stay in the CPU caches.
-            self.current = Some(self.ordinary / 2);
+            self.current = Some(self.initial_limit / 2);
         }
         is_exceeded && bytes >= MIN_BYTES
     }

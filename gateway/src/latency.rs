@@ -82,7 +82,7 @@ struct SequencedOrder {
 #[derive(Debug)]
 pub(crate) struct LatencyTracker {
     /// The kinds of commands that are measured.
-    timed: RangeInclusive<u8>,
+    measured_kinds: RangeInclusive<u8>,
     histograms: LatencyHistograms,
     /// A ring of arrival times, indexed by command number. Commands that are not measured have 0.
     arrived: Box<[Nanos]>,
@@ -95,10 +95,14 @@ pub(crate) struct LatencyTracker {
 
 impl LatencyTracker {
     /// Creates a tracker with capacity for `in_flight` uncommitted commands.
-    pub(crate) fn new(in_flight: u64, timed: RangeInclusive<u8>, histograms: LatencyHistograms) -> Self {
+    pub(crate) fn new(
+        in_flight: u64,
+        measured_kinds: RangeInclusive<u8>,
+        histograms: LatencyHistograms,
+    ) -> Self {
         let slots = usize::try_from(in_flight).expect("a ring in memory").next_power_of_two();
         Self {
-            timed,
+            measured_kinds,
             histograms,
             arrived: vec![Nanos(0); slots].into_boxed_slice(),
             sequenced: 0,
@@ -132,7 +136,7 @@ impl LatencyTracker {
 
     /// Stores the arrival time of the command that was sent as `number`, if its kind is measured.
     pub(crate) fn handle_sent(&mut self, number: u64, header: &FrameHeader) {
-        let is_order = self.timed.contains(&header.kind);
+        let is_order = self.measured_kinds.contains(&header.kind);
         let slot = self.slot(number);
         self.arrived[slot] = if is_order { header.timestamp } else { Nanos(0) };
     }

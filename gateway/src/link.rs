@@ -114,7 +114,7 @@ pub(crate) struct GatewayLink<T: Transport> {
     drained: bool,
     /// The highest version of the drained-node list seen so far. `Drained` messages with a lower one are
     /// stale.
-    known_moves: u64,
+    drained_list_version: u64,
     /// The number of outstanding fetches of missed reports. They are next polled at `report_poll_at`.
     pending_reports: usize,
     report_poll_at: Nanos,
@@ -147,7 +147,7 @@ impl<T: Transport> GatewayLink<T> {
             commit_gate: CommitGate::new(settings.commit_gate),
             halt: TradingHalt::new(settings.divergence),
             drained: false,
-            known_moves: 0,
+            drained_list_version: 0,
             backpressure: Backpressure::new(settings.backpressure),
             // Allow loggers a longer silence than the leader, because a logger can block on its disk.
             quorum: LoggerQuorum::new(Nanos(4 * settings.backpressure.leader_timeout.0)),
@@ -211,8 +211,8 @@ impl<T: Transport> GatewayLink<T> {
                     begun = self.incarnation;
                 }
                 Message::Disputes(disputes) => self.halt.handle_disputed(disputes),
-                Message::Drained { moves, nodes } if moves > self.known_moves => {
-                    (self.known_moves, self.drained) = (moves, nodes.contains(&self.settings.node));
+                Message::Drained { moves, nodes } if moves > self.drained_list_version => {
+                    (self.drained_list_version, self.drained) = (moves, nodes.contains(&self.settings.node));
                 }
                 Message::HotEngine(hot) => self.handle_hot(hot),
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Logger => {

@@ -38,7 +38,7 @@ struct GatewayService<F> {
     /// During shutdown, the deadline for answering outstanding client requests.
     answer_until: Option<Nanos>,
     /// The cluster connectivity problem last reported to `/readyz`, if any.
-    cut_off: Option<&'static str>,
+    connectivity_problem: Option<&'static str>,
 }
 
 /// How long a shutdown waits for outstanding client requests to be answered.
@@ -77,7 +77,13 @@ impl<F: Frontend> GatewayService<F> {
             GatewaySettings { commit_gate, ..GatewaySettings::of(configuration, node, started.token()) };
         let gateway = GatewayNode::new(frontend(started, commit_gate)?, settings, ports::<F>(started)?)
             .with_metrics(&started.metrics);
-        Ok(Self { node: gateway, clients, clock: started.clock, answer_until: None, cut_off: None })
+        Ok(Self {
+            node: gateway,
+            clients,
+            clock: started.clock,
+            answer_until: None,
+            connectivity_problem: None,
+        })
     }
 }
 
@@ -121,9 +127,9 @@ impl<F: Frontend> Duty for GatewayService<F> {
         node.set_connections(u32::try_from(clients.count()).unwrap_or(u32::MAX));
         work += node.do_work(now, &mut |output| carry_out(output, clients))?;
         work += clients.resume(|connection| node.may_read(now, connection));
-        if node.cut_off() != self.cut_off {
-            self.cut_off = node.cut_off();
-            node::health::current().set_problem("commit", self.cut_off.map(str::to_owned));
+        if node.cut_off() != self.connectivity_problem {
+            self.connectivity_problem = node.cut_off();
+            node::health::current().set_problem("commit", self.connectivity_problem.map(str::to_owned));
         }
         Ok(work)
     }

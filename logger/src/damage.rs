@@ -17,7 +17,7 @@ use std::path::Path;
 const MAX_DAMAGES: usize = 8;
 
 /// The maximum number of attempts to open a journal. Each repaired segment takes one more attempt.
-const MAX_OPENINGS: usize = 10_000;
+const MAX_OPEN_ATTEMPTS: usize = 10_000;
 
 /// Opens a journal, repairing or setting aside damaged segments. `others` is the number of other loggers in
 /// the cluster. `repair` returns whether it has repaired a segment.
@@ -34,7 +34,7 @@ pub fn open_journal(
     progress: &mut dyn FnMut(Progress),
 ) -> anyhow::Result<(Journal, Opened)> {
     let mut aside = Vec::new();
-    for _ in 0..MAX_OPENINGS {
+    for _ in 0..MAX_OPEN_ATTEMPTS {
         let error = match Journal::open(dir, options, progress) {
             Ok((mut journal, opened)) => {
                 if let Some(last) = aside.last().filter(|_| options.stream == Stream::Frames) {
@@ -69,7 +69,7 @@ pub fn open_journal(
         report(options.stream, &error, &moved);
         aside.push(moved);
     }
-    anyhow::bail!("{} is damaged in more than {MAX_OPENINGS} places: replace the disk", dir.display());
+    anyhow::bail!("{} is damaged in more than {MAX_OPEN_ATTEMPTS} places: replace the disk", dir.display());
 }
 
 /// How damage found at startup was resolved.

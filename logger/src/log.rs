@@ -37,6 +37,9 @@ pub trait Log {
     /// Writes the staged messages as one batch. They must not be acknowledged before this call.
     fn write_staged(&mut self) {}
 
+    /// Lets the log store messages in their packed form, which earlier releases cannot read.
+    fn start_packing(&mut self) {}
+
     /// Returns the message with this sequence number, if the log holds it.
     fn get(&self, number: u64) -> Option<&[u8]>;
 
@@ -113,6 +116,10 @@ impl Log for Journal {
 
     fn write_staged(&mut self) {
         Journal::write_staged(self);
+    }
+
+    fn start_packing(&mut self) {
+        Journal::start_packing(self);
     }
 
     fn get(&self, number: u64) -> Option<&[u8]> {

@@ -687,6 +687,13 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         if let Some(events) = events {
             work += events.poll(now, &|cause| frames.cause_status(cause)).context("the journal of events")?;
         }
+        // A logger does not know the active rules, but publishers pack messages only once the rules allow it.
+        if frames.stream().has_received_packed()
+            || events.as_ref().is_some_and(|it| it.stream().has_received_packed())
+        {
+            frames.log_mut().start_packing();
+            events.iter_mut().for_each(|events| events.journal_mut().start_packing());
+        }
         work += repair.poll(frames, events.as_ref())?;
         work += self.send_heartbeat(now);
         if self.status_publisher.is_due(now) {

@@ -12,7 +12,7 @@ pub(crate) struct SealChain {
     /// The stored seals.
     sealed: Vec<Seal>,
     /// The hashes of the segments that have been read completely.
-    ended: Vec<SegmentHash>,
+    completed_hashes: Vec<SegmentHash>,
     /// The segment being read: its index in the scan, its range so far, and its running hash.
     open: Option<(usize, SegmentHash, SegmentHasher)>,
 }
@@ -28,7 +28,7 @@ impl SealChain {
     /// Loads the stored seals of the journal in `dir`, ready for a scan.
     pub(crate) fn begin(dir: &Path) -> Result<Self, JournalError> {
         let sealed = journal::read_seals(dir)?.seals;
-        Ok(Self { dir: dir.into(), sealed, ended: Vec::new(), open: None })
+        Ok(Self { dir: dir.into(), sealed, completed_hashes: Vec::new(), open: None })
     }
 
     /// Adds the next record.
@@ -38,8 +38,10 @@ impl SealChain {
             let begun =
                 SegmentHash { file: seen.file.into(), first: number, last: number, hash: Digest::default() };
             let before = self.open.replace((seen.segment, begun, SegmentHasher::default()));
-            self.ended
-                .extend(before.map(|(_, ended, hasher)| SegmentHash { hash: hasher.finish(), ..ended }));
+            self.completed_hashes.extend(before.map(|(_, completed_hashes, hasher)| SegmentHash {
+                hash: hasher.finish(),
+                ..completed_hashes
+            }));
         }
         if let Some((_, open, hasher)) = &mut self.open {
             open.last = number;
@@ -68,16 +70,19 @@ impl SealChain {
             push(&mut seals, seal.first, seal.last, seal.hash);
         }
         let mut held = held.iter();
-        for ended in &self.ended {
+        for completed_hashes in &self.completed_hashes {
             if let Some(seal) = held.next() {
-                compare(seal, ended)?;
+                compare(seal, completed_hashes)?;
             }
-            push(&mut seals, ended.first, ended.last, ended.hash);
+            push(&mut seals, completed_hashes.first, completed_hashes.last, completed_hashes.hash);
         }
         match held.next() {
             None => Ok((seals, unseen)),
             Some(seal) => {
-                let file = self.ended.last().map_or(self.dir, |ended| ended.file.clone());
+                let file = self
+                    .completed_hashes
+                    .last()
+                    .map_or(self.dir, |completed_hashes| completed_hashes.file.clone());
                 Err(JournalError::Unsealed { file, first: seal.first, last: seal.last })
             }
         }
@@ -89,18 +94,18 @@ fn push(seals: &mut Vec<Seal>, first: u64, last: u64, hash: Digest) {
     seals.push(Seal::after(before, first, last, hash));
 }
 
-fn compare(seal: &Seal, ended: &SegmentHash) -> Result<(), JournalError> {
+fn compare(seal: &Seal, completed_hashes: &SegmentHash) -> Result<(), JournalError> {
     let Seal { first, last, hash: sealed, .. } = *seal;
-    if (first, last) != (ended.first, ended.last) {
-        return Err(JournalError::Unsealed { file: ended.file.clone(), first, last });
+    if (first, last) != (completed_hashes.first, completed_hashes.last) {
+        return Err(JournalError::Unsealed { file: completed_hashes.file.clone(), first, last });
     }
-    if sealed != ended.hash {
+    if sealed != completed_hashes.hash {
         return Err(JournalError::Rewritten {
-            file: ended.file.clone(),
+            file: completed_hashes.file.clone(),
             first,
             last,
             sealed,
-            found: ended.hash,
+            found: completed_hashes.hash,
         });
     }
     Ok(())

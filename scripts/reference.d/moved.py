@@ -1,6 +1,4 @@
-"""Pages at the paths and headings that the alerts and messages of released versions name."""
-
-from pages import ROOT
+"""Pages at the paths and headings that the alerts of released versions link to."""
 
 RUNBOOK_HEADINGS = """
 where-to-look a-node-reports-a-problem the-hot-engine-fails the-successor-takes-over-needlessly a-sequencer-fails a-gateway-fails
@@ -8,17 +6,7 @@ a-logger-fails a-logger-does-not-vote a-majority-of-the-loggers-is-gone the-powe
 the-engines-differ the-exchange-runs-out-of-identifiers disk-space the-network-is-cut-or-loses-datagrams
 """.split()
 PAYMENTS_HEADINGS = "when-something-fails pages-for-staff webhooks-to-shops reconciliation the-wallet-every-night".split()
-PAGES = {
-    "AERON": "reference/network.md#aeron",
-    "API": "reference/http.md",
-    "CONFIGURATION": "reference/configuration.md",
-    "DEPLOYMENT": "guides/three-hosts.md",
-    "LOG": "internals/log.md",
-    "OPERATIONS": "reference/runbook.md",
-    "PAYMENTS": "reference/payments.md",
-    "SECURITY": "guides/security.md",
-    "SITES": "guides/several-clusters.md",
-}
+PAGES = {"DEPLOYMENT": "guides/three-hosts.md", "OPERATIONS": "reference/runbook.md", "PAYMENTS": "reference/payments.md"}
 
 
 def pages():
@@ -32,8 +20,4 @@ def pages():
         sections = (f"## {old.replace('-', ' ').capitalize()}\n\nSee [{new}]({new}).\n\n" for old, new in headings.get(name, {}).items())
         return f"This page is now [{target}]({target}). The manual has [an index](README.md).\n\n{''.join(sections)}"
 
-    # Released versions had the queries on this page, where a program may still read them.
-    queries = sorted((ROOT / "docs/report-kit").glob("*.sql"))
-    blocks = "".join(f"```sql\n-- {query.stem.replace('-', ' ')}\n{query.read_text(encoding='utf-8')}```\n\n" for query in queries)
-    reports = page("REPORTS", "reference/reports.md") + f"These are the queries of [`report-kit`](report-kit):\n\n{blocks}"
-    return {f"{name}.md": page(name, target) for name, target in PAGES.items()} | {"REPORTS.md": reports}
+    return {f"{name}.md": page(name, target) for name, target in PAGES.items()}

@@ -59,7 +59,7 @@ impl GatewayMonitor {
     /// The next presence change to sequence, if any.
     pub fn poll(&mut self, now: Nanos) -> Option<GatewayPresence> {
         self.gateways.iter_mut().find_map(|(gateway, known)| {
-            let presence = known.news(now, self.silence)?;
+            let presence = known.presence_change(now, self.silence)?;
             known.reported = Some(presence);
             let incarnation = known.incarnation;
             Some(GatewayPresence { gateway: *gateway, presence, reserved: 0, incarnation })
@@ -76,7 +76,7 @@ impl GatewayMonitor {
 
 impl MonitoredGateway {
     /// The gateway's current presence, if it is known and differs from the last one reported.
-    fn news(&self, now: Nanos, silence: Nanos) -> Option<Presence> {
+    fn presence_change(&self, now: Nanos, silence: Nanos) -> Option<Presence> {
         let presence = match now.since(self.heartbeat_at) >= silence {
             true => Presence::Silent,
             false if self.is_alive => Presence::Heard,

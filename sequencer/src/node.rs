@@ -47,7 +47,7 @@ use wire::{Ack, Epoch, Frame, Incarnation, Nanos, Position, Rules, Term};
 /// The maximum number of datagram batches read from a socket per cycle, before the sequenced frames are sent.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
 /// The size of the window of past chain hashes. The minimum suffices, because a sequencer never looks one up.
-const REMEMBERED_POSITIONS: usize = 1;
+const CHAIN_WINDOW_LEN: usize = 1;
 
 /// The sequencer's sockets and streams.
 #[derive(Debug)]
@@ -134,7 +134,7 @@ pub struct SequencerNode<T: Transport> {
     /// The readiness reported in this sequencer's last heartbeat.
     was_ready: bool,
     /// When a graceful shutdown began, if one is in progress.
-    leaving_since: Option<Nanos>,
+    shutdown_began_at: Option<Nanos>,
     /// When another sequencer last reported that it is ready to lead.
     successor_heard_at: Option<Nanos>,
     /// Whether a newly started gateway is waiting for the supervisors to issue its incarnation number. The
@@ -156,7 +156,7 @@ impl<T: Transport> SequencerNode<T> {
             state: SequencerState::Standby,
             leader_heartbeat: None,
             leader_heartbeat_at: Nanos(0),
-            following: CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS),
+            following: CommittedStream::new(Position::GENESIS, CHAIN_WINDOW_LEN),
             committed_state: CommittedState { stream_state: StreamState::default(), agenda },
             is_unproven: false,
             quarantined: Vec::new(),
@@ -168,7 +168,7 @@ impl<T: Transport> SequencerNode<T> {
             traffic: Traffic::default(),
             clock_step: cluster::ClockOffset(0),
             was_ready: false,
-            leaving_since: None,
+            shutdown_began_at: None,
             successor_heard_at: None,
             are_incarnations_wanted: false,
         }
@@ -292,7 +292,7 @@ impl<T: Transport> SequencerNode<T> {
 
     /// Discards all state derived from the log, as if the process had just started.
     fn discard_state(&mut self) {
-        self.following = CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS);
+        self.following = CommittedStream::new(Position::GENESIS, CHAIN_WINDOW_LEN);
         self.committed_state.restore(StreamState::default(), &[]);
         self.is_unproven = false;
     }
@@ -494,7 +494,7 @@ impl<T: Transport> SequencerNode<T> {
         let mut mismatch = None;
         let result = stamp(&mut leader.sequencer, &mut |bytes| {
             ports.publication.publish(bytes);
-            mismatch = mismatch.or(follow_own(following, bytes));
+            mismatch = mismatch.or(buffer_own_frame(following, bytes));
         });
         match mismatch {
             Some(error) => Err(error.into()),
@@ -510,8 +510,9 @@ impl<T: Transport> SequencerNode<T> {
         for _ in 0..MAX_BATCHES_PER_CYCLE {
             let SequencerPorts { commands, publication, .. } = ports;
             let received = commands
-                .recv(&mut |_, bytes| {
+                .recv_shared(&mut |_, bytes, verdict| {
                     traffic.datagrams += 1;
+                    let bytes = verdict.unpacked(bytes).unwrap_or_default();
                     let Some((instance, packet)) = parse_command_packet(settings.names.tag, bytes) else {
                         traffic.unusable += 1;
                         return;
@@ -525,7 +526,7 @@ impl<T: Transport> SequencerNode<T> {
                     };
                     let handled = leader.sequencer.handle_packet(now, instance, &packet, capacity, &mut |frame| {
                         publication.publish(frame);
-                        mismatch = mismatch.or(follow_own(following, frame));
+                        mismatch = mismatch.or(buffer_own_frame(following, frame));
                     });
                     if let Err(violation) = handled {
                         tracing::error!(%violation, "a gateway broke the protocol: no more commands of this incarnation are accepted; restart it");
@@ -778,10 +779,12 @@ impl<T: Transport> SequencerNode<T> {
             });
             self.ports.status_publisher.publish(now, report);
             let rules = self.committed_state.stream_state.cluster_rules();
-            if self.leads() && rules.audits_operators() {
+            // Only the exchange's log has an audit trail.
+            let is_audited = self.leads() && self.settings.schema.name().is_none();
+            if is_audited && rules.audits_operators() {
                 self.ports.control.send(Message::AcceptsAuditNotes);
             }
-            if self.leads() && rules.audits_operator_changes() {
+            if is_audited && rules.audits_operator_changes() {
                 self.ports.control.send(Message::AcceptsOperatorNotes);
             }
             work += 1;
@@ -859,7 +862,7 @@ impl<T: Transport> Duty for SequencerNode<T> {
 
 /// Buffers a frame that this sequencer has just produced until it commits, without verifying its checksum or
 /// chain hash again.
-fn follow_own(following: &mut CommittedStream<FrameUpdate>, bytes: &[u8]) -> Option<HistoryMismatch> {
+fn buffer_own_frame(following: &mut CommittedStream<FrameUpdate>, bytes: &[u8]) -> Option<HistoryMismatch> {
     let frame = Frame::read_verified(bytes).expect("it was stamped a moment ago");
     let frame = frame.verified_behind(following.last().chain);
     following.handle_frame(&frame, FrameUpdate::from_frame(&frame)).err()

@@ -11,9 +11,9 @@ use wire::Nanos;
 
 /// A leader that is shutting down serves retransmissions until no request has arrived for this long, or for
 /// three times the followers' retry interval if that is longer.
-const FAREWELL_QUIET: Nanos = Nanos::from_millis(100);
+const SHUTDOWN_QUIET_TIME: Nanos = Nanos::from_millis(100);
 /// The maximum time for which a leader keeps serving retransmissions during shutdown.
-const FAREWELL_LONGEST: Nanos = Nanos::from_millis(2_000);
+const MAX_SHUTDOWN_TIME: Nanos = Nanos::from_millis(2_000);
 
 /// Opens a sequencer.
 ///
@@ -25,7 +25,7 @@ pub fn open(started: &Started, agenda: Box<dyn app::Agenda>) -> anyhow::Result<B
     let is_watched = configuration.watched_sequencers().any(|watched| watched.id == node.id);
     Ok(Box::new(SequencerService {
         node: SequencerNode::new(settings, agenda, ports(started)?),
-        quiet: FAREWELL_QUIET.max(Nanos(3 * configuration.timing.repair_retry.0)),
+        quiet: SHUTDOWN_QUIET_TIME.max(Nanos(3 * configuration.timing.repair_retry.0)),
         farewell: None,
         _exit_signal: is_watched
             .then(|| ExitSignal::open(configuration.listen_address(node, node.address)))
@@ -53,14 +53,14 @@ struct SequencerService {
     /// During shutdown, followers are assumed to be caught up after this long without a retransmission
     /// request.
     quiet: Nanos,
-    farewell: Option<Farewell>,
+    farewell: Option<FinalRetransmissions>,
     _exit_signal: Option<ExitSignal>,
 }
 
 /// The last phase of a leader's shutdown. The leader announces the end of its stream and keeps serving
 /// retransmissions, because it may hold the only copy of the last frames.
 #[derive(Clone, Copy, Debug)]
-struct Farewell {
+struct FinalRetransmissions {
     began: Nanos,
     requests: u64,
     quiet_since: Nanos,
@@ -106,13 +106,13 @@ impl Service for SequencerService {
         let requests = self.repair_requests();
         let Some(farewell) = &mut self.farewell else {
             self.node.publication().end_session();
-            self.farewell = Some(Farewell { began: now, requests, quiet_since: now });
+            self.farewell = Some(FinalRetransmissions { began: now, requests, quiet_since: now });
             return Ok(false);
         };
         if requests > farewell.requests {
             (farewell.requests, farewell.quiet_since) = (requests, now);
         }
-        Ok(now.since(farewell.quiet_since) >= self.quiet || now.since(farewell.began) >= FAREWELL_LONGEST)
+        Ok(now.since(farewell.quiet_since) >= self.quiet || now.since(farewell.began) >= MAX_SHUTDOWN_TIME)
     }
 
     fn close(self: Box<Self>) -> anyhow::Result<()> {

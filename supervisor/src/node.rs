@@ -380,7 +380,7 @@ fn warn_of_open_dispute(why: &DisputeBlocker, core: &Supervisor) {
             );
         }
         DisputeBlocker::ConflictingFindings([(one, found), (other, also_found)]) => {
-            let (found, also_found) = (in_hex(found.replayed), in_hex(also_found.replayed));
+            let (found, also_found) = (format_digest(found.replayed), format_digest(also_found.replayed));
             tracing::error!(
                 dispute = number, %one, found, %other, also_found,
                 "TWO EXECUTIONS OF THE SAME LOG DIFFER: another build, other [engine] limits, or a machine that is broken. It cannot be known from here which engine is right. Stop the one that you trust less: the other one's finding decides then"
@@ -390,7 +390,7 @@ fn warn_of_open_dispute(why: &DisputeBlocker, core: &Supervisor) {
 }
 
 /// A digest in the form that all log messages use.
-fn in_hex(digest: Digest) -> String {
+fn format_digest(digest: Digest) -> String {
     format!("{:016x}", digest.0)
 }
 

@@ -40,9 +40,9 @@ pub(crate) struct AuditNotes {
     /// Whether the leading sequencer has announced that the active rules version allows audit notes. No note
     /// is submitted before then: the sequencer would skip it, so it would never commit and would keep
     /// occupying the queue of operator commands.
-    is_invited: bool,
+    rules_allow_notes: bool,
     is_due: bool,
-    /// Like `is_invited`, for the notes about changed operators, which need a later rules version.
+    /// Like `rules_allow_notes`, for the notes about changed operators, which need a later rules version.
     accepts_operator_notes: bool,
     unlogged_changes: VecDeque<Instruction>,
     /// How often each change has been seen, by its hash. The count gives a repeated change a new id.
@@ -73,7 +73,7 @@ impl AuditNotes {
     /// Handles [`cluster::Message::AcceptsAuditNotes`]. The sequencer sends it periodically, and each one
     /// triggers another attempt to submit the pending notes.
     pub(crate) fn handle_invitation(&mut self) {
-        (self.is_invited, self.is_due) = (true, true);
+        (self.rules_allow_notes, self.is_due) = (true, true);
     }
 
     /// Handles [`cluster::Message::AcceptsOperatorNotes`].
@@ -113,8 +113,8 @@ impl AuditNotes {
     pub(crate) fn handle_applied(&mut self, time: Nanos, record: &ControlRecord) {
         // A recovery from data loss may drop the command that activated the rules version that allows audit
         // notes, so wait for the sequencer to announce again that it accepts them.
-        self.is_invited &= !matches!(record, ControlRecord::Recover { .. });
-        self.accepts_operator_notes &= self.is_invited;
+        self.rules_allow_notes &= !matches!(record, ControlRecord::Recover { .. });
+        self.accepts_operator_notes &= self.rules_allow_notes;
         let note = self.verified.iter().rev().find_map(|(instruction, approver)| {
             let (request, subject, salt) = self.effect(instruction, record)?;
             let id = XxHash3_64::oneshot_with_seed(salt, &instruction.id.to_le_bytes());
@@ -171,7 +171,7 @@ impl AuditNotes {
     /// `AcceptsAuditNotes` message from the sequencer, until `operators` shows that the control log has
     /// accepted it.
     pub(crate) fn poll(&mut self, time: Nanos, operators: &OperatorState) -> Vec<Instruction> {
-        if !self.is_invited || !std::mem::take(&mut self.is_due) {
+        if !self.rules_allow_notes || !std::mem::take(&mut self.is_due) {
             return Vec::new();
         }
         self.unlogged.retain(|note| operators.accepted(note.id).is_none());

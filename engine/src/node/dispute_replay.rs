@@ -36,7 +36,7 @@ pub trait DisputeReplayer: Debug + Send {
     fn poll(&mut self, now: Nanos) -> Option<ReplayFinding>;
 
     /// Cancels the replay in progress.
-    fn give_up(&mut self);
+    fn cancel_replay(&mut self);
 }
 
 /// Why a replay has failed.

@@ -56,7 +56,7 @@ impl DisputeReplayer for DisputeReplayThread {
         self.findings.try_iter().find(|finding| finding.number == self.number)
     }
 
-    fn give_up(&mut self) {
+    fn cancel_replay(&mut self) {
         self.number = 0;
         let _ = self.requests.send(None);
     }
@@ -218,7 +218,7 @@ impl<M: Machine> DisputeReplayer for InlineDisputeReplay<M> {
         None
     }
 
-    fn give_up(&mut self) {
+    fn cancel_replay(&mut self) {
         self.replay = None;
     }
 }

@@ -121,7 +121,7 @@ impl DivergenceMonitor {
         if open_dispute != self.dispute {
             (self.dispute, self.finding) = (open_dispute, None);
             match open_dispute {
-                None => self.replayer.give_up(),
+                None => self.replayer.cancel_replay(),
                 Some((number, dispute)) => self.start_replay(number, dispute, quarantined, remembered),
             }
         }

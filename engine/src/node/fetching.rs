@@ -46,7 +46,7 @@ struct StateLoader<M: Machine> {
     cluster: u64,
     config: M::Config,
     /// The number of snapshots to retain in the local store.
-    keep: usize,
+    snapshots_to_retain: usize,
     purpose: FetchPurpose,
     /// Set to the reason if a snapshot conflicts with the configuration, which is fatal for the engine.
     config_conflict: Arc<OnceLock<String>>,
@@ -62,7 +62,7 @@ impl<M: Machine> StateFetcher<M> {
         cluster: u64,
         config: M::Config,
         loggers: Vec<Peer>,
-        keep: usize,
+        snapshots_to_retain: usize,
         purpose: FetchPurpose,
     ) -> std::io::Result<Self> {
         let config_conflict = Arc::new(OnceLock::new());
@@ -70,7 +70,7 @@ impl<M: Machine> StateFetcher<M> {
             store,
             cluster,
             config,
-            keep,
+            snapshots_to_retain,
             purpose,
             config_conflict: Arc::clone(&config_conflict),
         };
@@ -153,7 +153,7 @@ impl<M: Machine> StateLoader<M> {
         if let Some(logger) = from {
             let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT).map_err(text)?;
             client.fetch_snapshot(seq, &self.store).map_err(text)?;
-            let _ = self.store.retire(self.keep.max(1));
+            let _ = self.store.retire(self.snapshots_to_retain.max(1));
         }
         let info = self.store.head(seq).map_err(text)?.info;
         check_position(loggers, info.position, upto)?;

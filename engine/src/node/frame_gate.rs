@@ -42,8 +42,8 @@ pub struct FrameGate {
     /// The last executed position that is known to be committed.
     last_committed: Position,
     /// The positions executed speculatively after `last_committed`, oldest first.
-    tail: VecDeque<Position>,
-    /// How many leading entries of `tail` are known to be in the current epoch's log.
+    speculative_positions: VecDeque<Position>,
+    /// How many leading entries of `speculative_positions` are known to be in the current epoch's log.
     compared: usize,
     /// The maximum number of frames that may be executed speculatively, before they commit.
     limit: usize,
@@ -61,7 +61,7 @@ impl FrameGate {
             parent: Position::GENESIS,
             committed: Position::GENESIS,
             last_committed: Position::GENESIS,
-            tail: VecDeque::with_capacity(limit),
+            speculative_positions: VecDeque::with_capacity(limit),
             compared: 0,
             limit,
             hot: false,
@@ -92,8 +92,11 @@ impl FrameGate {
         // If the last frame that the new epoch inherited (its parent) is among the speculatively executed
         // ones, its chain hash proves that all frames up to it are still valid. Do not receive those frames
         // again: the new sequencer may not have them, and falling back to the loggers would add delay.
-        self.compared =
-            self.tail.iter().position(|position| *position == leading.parent).map_or(0, |at| at + 1);
+        self.compared = self
+            .speculative_positions
+            .iter()
+            .position(|position| *position == leading.parent)
+            .map_or(0, |at| at + 1);
         self.advance_committed();
         Some(self.next())
     }
@@ -102,7 +105,7 @@ impl FrameGate {
     fn verified(&self) -> Position {
         match self.compared {
             0 => self.last_committed,
-            compared => self.tail[compared - 1],
+            compared => self.speculative_positions[compared - 1],
         }
     }
 
@@ -118,28 +121,28 @@ impl FrameGate {
                 frame: here,
             });
         }
-        match self.tail.get(self.compared) {
+        match self.speculative_positions.get(self.compared) {
             Some(position) if *position == here => GateDecision::Skip,
             Some(position) => GateDecision::Void(*position),
             None if here.seq <= self.committed.seq => GateDecision::Execute,
-            None if self.hot && self.tail.len() < self.limit => GateDecision::Execute,
+            None if self.hot && self.speculative_positions.len() < self.limit => GateDecision::Execute,
             None => GateDecision::Wait,
         }
     }
 
     /// Advances past the frame at `here`, after the caller has acted on an `Execute` or `Skip` decision.
     pub fn handle_taken(&mut self, here: Position) {
-        if self.tail.is_empty() && here.seq <= self.committed.seq {
+        if self.speculative_positions.is_empty() && here.seq <= self.committed.seq {
             self.last_committed = here;
             return;
         }
-        if self.compared == self.tail.len() {
+        if self.compared == self.speculative_positions.len() {
             cluster::invariant!(
-                self.hot && self.tail.len() < self.limit || here.seq <= self.committed.seq,
+                self.hot && self.speculative_positions.len() < self.limit || here.seq <= self.committed.seq,
                 "the engine may not speculate beyond {}",
                 self.last_taken()
             );
-            self.tail.push_back(here);
+            self.speculative_positions.push_back(here);
         }
         self.compared += 1;
         self.advance_committed();
@@ -148,14 +151,18 @@ impl FrameGate {
     /// Resets the gate for a state rebuild. `committed` is the position of the restored snapshot, or genesis.
     pub fn restart_at(&mut self, committed: Position) {
         self.last_committed = committed;
-        self.tail.clear();
+        self.speculative_positions.clear();
         self.compared = 0;
     }
 
     /// Advances past a committed frame that was fetched from a logger instead of the live stream. There must
     /// be no speculative frames.
     pub fn handle_fetched(&mut self, here: Position) {
-        assert!(self.tail.is_empty(), "{here} is fetched while {} frames may be void", self.tail.len());
+        assert!(
+            self.speculative_positions.is_empty(),
+            "{here} is fetched while {} frames may be void",
+            self.speculative_positions.len()
+        );
         assert_eq!(
             here.seq,
             self.last_committed.seq.next(),
@@ -181,10 +188,10 @@ impl FrameGate {
     /// have committed, since no later epoch can discard them.
     fn advance_committed(&mut self) {
         while self.compared > 0
-            && let Some(&position) = self.tail.front()
+            && let Some(&position) = self.speculative_positions.front()
             && position.seq <= self.committed.seq
         {
-            self.tail.pop_front();
+            self.speculative_positions.pop_front();
             self.compared -= 1;
             self.last_committed = position;
         }
@@ -205,13 +212,13 @@ impl FrameGate {
     /// The last executed position.
     #[must_use]
     pub fn last_taken(&self) -> Position {
-        self.tail.back().copied().unwrap_or(self.last_committed)
+        self.speculative_positions.back().copied().unwrap_or(self.last_committed)
     }
 
     /// The number of executed frames that are not known to be committed.
     #[must_use]
     pub fn uncommitted(&self) -> usize {
-        self.tail.len()
+        self.speculative_positions.len()
     }
 
     /// The engine's catch-up target: the later of the epoch's parent and the leader's commit position.

@@ -13,7 +13,7 @@ use super::EngineSettings;
 use super::SnapshotTaker;
 use super::digest_history::MAX_UNREPORTED_FRAMES;
 use super::poison::{self, PoisonStore};
-use super::ring::{Disposition, Reception, RingConsumer, Waiting};
+use super::ring::{DequeuedBatches, Disposition, Reception, RingConsumer};
 use super::shared::{Instructions, Progress, Report, Shared};
 use anyhow::Context;
 use app::{MARK_EVERY, Machine, Replica, to_announce};
@@ -40,9 +40,9 @@ const NEWEST_MARKS: usize = 4;
 /// How many older, widely spaced digest samples a status report carries. Under load, two engines' reports may
 /// share none of their newest samples. The older ones still give them a common position at which to compare
 /// digests.
-const SPARSE_MARKS: usize = 2;
+const SPARSE_SAMPLES: usize = 2;
 /// The distance between the widely spaced digest samples in a status report, in frames.
-const SPARSE_MARK_INTERVAL: u64 = 16 * MARK_EVERY;
+const SPARSE_SAMPLE_INTERVAL: u64 = 16 * MARK_EVERY;
 
 /// The I/O dependencies of the matching thread.
 #[derive(Debug)]
@@ -266,7 +266,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         Ok(done)
     }
 
-    fn execute_frames(&mut self, waiting: &mut Waiting) -> anyhow::Result<usize> {
+    fn execute_frames(&mut self, waiting: &mut DequeuedBatches) -> anyhow::Result<usize> {
         let mut frames = SmallVec::<[_; MAX_FRAMES_PER_CYCLE]>::new();
         for (bytes, reception) in waiting.take(MAX_FRAMES_PER_CYCLE) {
             let frame = Frame::of_bytes(bytes)
@@ -420,8 +420,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         let mut kept: Vec<_> =
             kept.map(|mark| PositionDigest { position: mark.at, digest: mark.digest }).collect();
         kept.reverse();
-        let is_sparse = |mark: &&PositionDigest| mark.position.seq.0.is_multiple_of(SPARSE_MARK_INTERVAL);
-        let sparse_marks = kept.iter().skip(NEWEST_MARKS).filter(is_sparse).take(SPARSE_MARKS);
+        let is_sparse = |mark: &&PositionDigest| mark.position.seq.0.is_multiple_of(SPARSE_SAMPLE_INTERVAL);
+        let sparse_marks = kept.iter().skip(NEWEST_MARKS).filter(is_sparse).take(SPARSE_SAMPLES);
         let current = PositionDigest { position: self.replica.position(), digest: self.replica.digest() };
         let executed = current.position != Position::GENESIS;
         let current = (executed && current.position.seq <= committed.seq).then_some(current);

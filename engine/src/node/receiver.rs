@@ -92,13 +92,13 @@ pub struct ReceiverAgent<T: Transport, M: Machine> {
     /// The time of the next progress message while the engine is not ready.
     progress_at: Nanos,
     /// The last executed frame at the last progress message.
-    applied_before: Seq,
+    executed_at_last_progress: Seq,
     /// Whether every frame wakes the thread.
     is_woken_by_frames: bool,
     /// The next deadline for housekeeping. Until then, a cycle that received only frames returns early.
     due: Nanos,
     /// When graceful shutdown began, if it has.
-    leaving_since: Option<Nanos>,
+    shutdown_began_at: Option<Nanos>,
 }
 
 impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
@@ -135,10 +135,10 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             retry_at: None,
             next_heartbeat_at: Nanos(0),
             last_heartbeat: None,
-            leaving_since: None,
+            shutdown_began_at: None,
             attested: DigestAgreement::Disputed,
             progress_at: Nanos(0),
-            applied_before: Seq(0),
+            executed_at_last_progress: Seq(0),
             is_woken_by_frames: false,
             due: Nanos(0),
         }
@@ -172,12 +172,12 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     /// Returns true once the process may exit: the engine is no longer hot, has no successor, or has waited a
     /// full failover timeout.
     pub fn hand_over(&mut self, now: Nanos) -> bool {
-        if self.leaving_since.is_none() {
-            (self.leaving_since, self.due) = (Some(now), now);
+        if self.shutdown_began_at.is_none() {
+            (self.shutdown_began_at, self.due) = (Some(now), now);
         }
         let has_successor = self.failover.hot_engine().is_some_and(|hot| hot.successor.is_some());
         let has_waited =
-            self.leaving_since.is_some_and(|since| now.since(since) >= self.settings.hand_over_timeout);
+            self.shutdown_began_at.is_some_and(|since| now.since(since) >= self.settings.hand_over_timeout);
         !self.failover.is_hot() || !has_successor || has_waited
     }
 

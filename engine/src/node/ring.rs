@@ -72,14 +72,14 @@ pub(crate) struct RingProducer {
 pub(crate) struct RingConsumer {
     full: rtrb::Consumer<Batch>,
     empty: rtrb::Producer<Batch>,
-    waiting: Waiting,
+    waiting: DequeuedBatches,
     signals: Arc<Signals>,
     len: usize,
 }
 
 /// Batches that the matching thread has dequeued but not yet fully consumed.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct DequeuedBatches {
     batches: VecDeque<Batch>,
     /// The next frame to take.
     next: Cursor,
@@ -115,7 +115,7 @@ pub(crate) fn ring(len: usize) -> (RingProducer, RingConsumer) {
             len: len as u64,
             pushed: 0,
         },
-        RingConsumer { full: full_out, empty: empty_in, waiting: Waiting::default(), signals, len },
+        RingConsumer { full: full_out, empty: empty_in, waiting: DequeuedBatches::default(), signals, len },
     )
 }
 
@@ -177,7 +177,7 @@ impl Cursor {
     }
 }
 
-impl Waiting {
+impl DequeuedBatches {
     /// Consumes up to `most` frames.
     pub(crate) fn take(&mut self, most: usize) -> impl Iterator<Item = (&[u8], &Reception)> {
         let Self { batches, next } = self;
@@ -189,7 +189,7 @@ impl Waiting {
 impl RingConsumer {
     /// Moves the queued frames out, so that they can be read without borrowing the ring. Return them with
     /// [`RingConsumer::give_back`].
-    pub(crate) fn lend(&mut self) -> Waiting {
+    pub(crate) fn lend(&mut self) -> DequeuedBatches {
         while let Ok(batch) = self.full.pop() {
             self.waiting.batches.push_back(batch);
         }
@@ -198,7 +198,7 @@ impl RingConsumer {
 
     /// Takes back what `lend` returned, releasing the capacity of consumed frames and recycling their
     /// batches.
-    pub(crate) fn give_back(&mut self, mut waiting: Waiting) {
+    pub(crate) fn give_back(&mut self, mut waiting: DequeuedBatches) {
         let done = std::mem::take(&mut waiting.next.batch);
         for mut batch in waiting.batches.drain(..done) {
             batch.bytes.clear();

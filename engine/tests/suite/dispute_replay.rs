@@ -255,7 +255,7 @@ fn a_replay_thread_answers_only_the_last_request() {
         }
     };
     wait_for_requests(1);
-    thread.give_up();
+    thread.cancel_replay();
     assert_eq!(thread.poll(Nanos(0)), None);
     // The next request replaces this one.
     thread.begin(numbered(2));

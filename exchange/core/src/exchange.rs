@@ -21,6 +21,7 @@ use crate::orders::echoes::{Echoes, StringSource};
 use crate::orders::eviction;
 use crate::orders::expiry::{Expiries, Expiry, Timer};
 use crate::orders::open_orders::{OpenOrders, OrderRecord};
+use crate::orders::pending_cancels::PendingCancels;
 use crate::orders::recent_mass_cancels::RecentMassCancels;
 use crate::orders::trades::Trades;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
@@ -81,6 +82,7 @@ pub struct Exchange {
     /// guarantees a free slot for the next command.
     pub(crate) cl_ord_ids: ClOrdIdIndex,
     pub(crate) mass_cancels: RecentMassCancels,
+    pub(crate) pending_cancels: PendingCancels,
     pub(crate) expiries: Expiries,
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
@@ -208,6 +210,7 @@ impl Exchange {
             session_orders: SessionOrders::new(&limits),
             cl_ord_ids: ClOrdIdIndex::new(limits.names, eviction::reserve(limits.most_open_orders())),
             mass_cancels: RecentMassCancels::default(),
+            pending_cancels: PendingCancels::default(),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
@@ -396,10 +399,11 @@ impl Exchange {
     }
 
     /// Whether housekeeping must run before the next command: a hash index is still being resized, or a timer
-    /// is due (see [`Exchange::end_due`]).
+    /// is due (see [`Exchange::end_due`]). Pending mass cancels count too, because the fast path ignores them.
     #[inline(always)]
     fn is_any_due(&self, now: Nanos) -> bool {
         self.has_moving_entries
+            || !self.pending_cancels.is_empty()
             || self.expiries.next().is_some_and(|next| next.at <= now)
             || self.ledger.holds.due(now).is_some()
             || self.disconnects.is_any_due(now)
@@ -407,7 +411,7 @@ impl Exchange {
     }
 
     /// Fires the timers that are due by the command's timestamp: order expiry, hold expiry, cancel on
-    /// disconnect, and the end of auction calls.
+    /// disconnect, the next slice of a mass cancel, and the end of auction calls.
     #[inline]
     fn end_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
@@ -418,6 +422,9 @@ impl Exchange {
             self.expire_holds(context);
         }
         self.cancel_disconnected(context);
+        if !self.pending_cancels.is_empty() {
+            self.report_overdue_slice(context);
+        }
         if self.next_call_end <= now {
             self.end_due_calls(context);
         }
@@ -563,7 +570,7 @@ impl Exchange {
             Command::BustTrade(command) => self.bust_trade(command, context),
             Command::CorrectTrade(command) => self.correct_trade(command, context),
             Command::CancelFor(command) => self.cancel_for(command, context),
-            Command::MassCancelFor(command) => self.mass_cancel_for(command, context),
+            Command::MassCancelFor(command) => return self.mass_cancel_for(command, context),
             Command::EndDay(command) => self.end_day(command, context),
             Command::SetVerification(command) => self.set_verification(command, context),
             Command::SetPermission(command) => self.set_permission(command, context),
@@ -588,7 +595,7 @@ impl Exchange {
 
     /// For an operator's command, attaches its `Receipt` (which identifies the operator's request) and a copy
     /// of the command to the last event that it produced, because the audit trail is built from events alone.
-    fn attribute_command(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
+    pub(crate) fn attribute_command(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
         let is_operators = context.sender.gateway == wire::OPERATORS && command.from_operator();
         if !is_operators || !self.rules.audits_operators() {
             self.return_receipt(context);
@@ -761,6 +768,7 @@ impl StateMachine for Exchange {
                 self.set_market(command, context);
                 crate::audit::after_command(self, input);
             }
+            ExtraCommand::NextSlice(body) => self.report_next_slice(body.after, context),
             ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
             // If the active rules version has no ledger batches, the command is ignored. No rejection is
             // needed, because gateways send no batches under such a version.

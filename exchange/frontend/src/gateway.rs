@@ -183,7 +183,7 @@ impl Frontend for ExchangeFrontend {
     }
 
     fn restore(&mut self, snapshot: &SnapshotMetadata) -> anyhow::Result<()> {
-        Ok(self.sessions.begin_with(RestoredState::of(snapshot, self.config.gateway)?)?)
+        Ok(self.sessions.initialize_from_snapshot(RestoredState::of(snapshot, self.config.gateway)?)?)
     }
 
     fn restart(&mut self, now: Nanos, out: Out<'_>) {

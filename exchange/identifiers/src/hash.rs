@@ -43,6 +43,32 @@ pub(crate) struct UsedId {
     pub(crate) answer: StoredAnswer,
 }
 
+/// The bytes that are hashed: the kind of owner, its number and the id.
+///
+/// The hash reads them in other pieces than those in which they are written, so hashing a key right away stalls
+/// the processor until those writes are complete. Code with many ids therefore builds their keys first.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IdKey([u8; Self::ID_AT + ClOrdId::MAX]);
+
+impl IdKey {
+    const OF_SESSION: u8 = 1;
+    const OF_PARTICIPANT: u8 = 2;
+    const ID_AT: usize = 5;
+
+    #[inline]
+    pub(crate) fn new(owner: IdOwner, id: ClOrdId) -> Self {
+        let (kind, number) = match owner {
+            IdOwner::Session(session) => (Self::OF_SESSION, session.0),
+            IdOwner::Participant(participant) => (Self::OF_PARTICIPANT, participant.0),
+        };
+        let mut bytes = [0; Self::ID_AT + ClOrdId::MAX];
+        bytes[0] = kind;
+        bytes[1..Self::ID_AT].copy_from_slice(&number.to_le_bytes());
+        bytes[Self::ID_AT..].copy_from_slice(IntoBytes::as_bytes(&id));
+        Self(bytes)
+    }
+}
+
 /// Hashes with a secret seed, so that clients cannot choose ids that collide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IdHasher {
@@ -52,21 +78,16 @@ pub(crate) struct IdHasher {
 impl IdHasher {
     #[inline]
     pub(crate) fn hash(&self, owner: IdOwner, id: ClOrdId) -> IdHash {
-        const ID_AT: usize = 5;
-        let (kind, number) = match owner {
-            IdOwner::Session(session) => (1, session.0),
-            IdOwner::Participant(participant) => (2, participant.0),
-        };
-        let mut bytes = [0; ID_AT + ClOrdId::MAX];
-        bytes[0] = kind;
-        bytes[1..ID_AT].copy_from_slice(&number.to_le_bytes());
-        bytes[ID_AT..].copy_from_slice(IntoBytes::as_bytes(&id));
-        let [high, low] = self.seeds.map(|seed| XxHash3_64::oneshot_with_seed(seed, &bytes));
-        let low = match owner {
-            IdOwner::Session(_) => low & !OF_LEDGER,
-            IdOwner::Participant(_) => low | OF_LEDGER,
-        };
-        IdHash { high, low }
+        self.hash_key(&IdKey::new(owner, id))
+    }
+
+    #[inline]
+    pub(crate) fn hash_key(&self, IdKey(bytes): &IdKey) -> IdHash {
+        let [high, low] = self.seeds.map(|seed| XxHash3_64::oneshot_with_seed(seed, bytes));
+        IdHash {
+            high,
+            low: if bytes[0] == IdKey::OF_PARTICIPANT { low | OF_LEDGER } else { low & !OF_LEDGER },
+        }
     }
 }
 

@@ -96,6 +96,8 @@ pub(crate) struct IdIndex<S: IdStorage> {
     /// The previous `recent` table, kept for reuse. Mapping fresh memory for each table would stall other
     /// threads.
     former: Option<Arc<RecentIds>>,
+    /// The table that was written last, kept so that the next one can reuse its memory.
+    written: Option<Arc<SortedIds>>,
     recent_len: usize,
     /// How many of the ids in `recent` are ledger ids.
     recent_ledger_ids: usize,
@@ -172,6 +174,7 @@ impl<S: IdStorage> IdIndex<S> {
             retired: Vec::new(),
             recent: Arc::new(RecentIds::new(limits.recent_ids, state.complete_to)),
             former: None,
+            written: None,
             recent_len: 0,
             recent_ledger_ids: 0,
             waiting: Vec::new(),
@@ -252,8 +255,13 @@ impl<S: IdStorage> IdIndex<S> {
 
     fn begin_table(&mut self) {
         if self.recent_len > 0 {
-            let mut of_ledger = Vec::with_capacity(self.recent_ledger_ids);
-            let mut of_orders = Vec::with_capacity(self.recent_len - self.recent_ledger_ids);
+            let counts = (self.recent_ledger_ids, self.recent_len - self.recent_ledger_ids);
+            let reused =
+                self.written.take().and_then(Arc::into_inner).map(SortedIds::into_buffer).unwrap_or_default();
+            let (mut of_ledger, mut of_orders) =
+                if counts.0 > counts.1 { (reused, Vec::new()) } else { (Vec::new(), reused) };
+            of_ledger.reserve(counts.0);
+            of_orders.reserve(counts.1);
             for id in self.recent.ids() {
                 if id.hash.is_of_ledger() { &mut of_ledger } else { &mut of_orders }.push(id);
             }
@@ -342,6 +350,10 @@ impl<S: IdStorage> IdIndex<S> {
                 }
             }
             self.waiting.remove(0);
+            // Only a full table shows that another will follow soon.
+            if oldest.ids().len() > self.limits.recent_ids / 2 {
+                self.written = Some(oldest);
+            }
             self.publish();
         }
         Ok(())

@@ -6,7 +6,7 @@
 
 use crate::answer::StoredAnswer;
 use crate::event::{Effect, IdEvent};
-use crate::hash::UsedId;
+use crate::hash::{IdKey, UsedId};
 use crate::index::{IdIndex, IdIndexError, IndexLimits, IndexSize};
 use crate::ledger::{Participants, UsedRequest};
 use crate::state::AppliedEvents;
@@ -22,7 +22,7 @@ const EVENTS_PER_STATE: u64 = 4 << 20;
 
 /// How many ids are prefetched before they are inserted. Their slots are scattered, so batching overlaps the
 /// cache misses.
-const QUEUED_IDS: usize = 16;
+const QUEUED_IDS: usize = 32;
 
 /// Maintains the index of the trading day's client order ids and of all ledger ids, from the committed
 /// events.
@@ -36,9 +36,9 @@ pub struct OrderIds<S: IdStorage> {
     new_events: u64,
     /// Whether a write of the state file is pending. It stays set until a write succeeds.
     is_state_due: bool,
-    /// Ids from the current [`EventBatch`] that are not inserted yet. Once they are, the index is complete up
+    /// Ids from the current [`EventBatch`] that are not hashed and inserted yet. Once they are, the index is complete up
     /// to the command `queued_to`.
-    queued: Vec<UsedId>,
+    queued: Vec<(IdKey, UsedId)>,
     queued_to: Option<Seq>,
 }
 
@@ -180,21 +180,22 @@ impl<S: IdStorage> OrderIds<S> {
         }
     }
 
-    /// Queues an id that maps to `command` for insertion, and prefetches its slot.
+    /// Queues an id that maps to `command` for insertion.
     fn add(&mut self, owner: IdOwner, id: ClOrdId, command: Seq, answer: StoredAnswer) {
         if self.queued.len() == QUEUED_IDS {
             self.insert_queued();
         }
-        let id = UsedId { hash: self.index.hasher.hash(owner, id), command, answer };
-        self.index.prefetch(&id);
-        self.queued.push(id);
+        self.queued.push((IdKey::new(owner, id), UsedId { command, answer, ..UsedId::default() }));
         self.new_ids += 1;
     }
 
     /// Inserts the queued ids, and only then advances the `complete_to` watermark. Readers load the watermark
     /// before a lookup, so they see every id that it covers.
     fn insert_queued(&mut self) {
-        self.queued.drain(..).for_each(|id| self.index.insert(id));
+        self.queued.iter_mut().for_each(|(key, id)| id.hash = self.index.hasher.hash_key(key));
+        // The processor overlaps the page-table walks of prefetches only if they are close together.
+        self.queued.iter().for_each(|(_, id)| self.index.prefetch(id));
+        self.queued.drain(..).for_each(|(_, id)| self.index.insert(id));
         if let Some(command) = self.queued_to.take() {
             self.index.set_complete_to(command);
         }

@@ -5,7 +5,7 @@
 //! stall the gateway.
 
 use crate::days::{Age, Aged, OpenOrders};
-use crate::hash::{IdHash, IdHasher, UsedId};
+use crate::hash::{IdHash, IdHasher, IdKey, UsedId};
 use crate::recent::{RecentIds, SortedIds};
 use crate::run::Run;
 use crate::{IdFile, IdOwner};
@@ -139,7 +139,8 @@ impl<F: IdFile> IdReader<F> {
         // Hash eight ids first, then prefetch them back to back. The CPU overlaps page-table walks only if
         // the prefetches are close together.
         for ids in ids.as_chunks::<8>().0 {
-            let hashes = ids.map(|id| snapshot.hasher.hash(owner, id));
+            let keys = ids.map(|id| IdKey::new(owner, id));
+            let hashes = keys.each_ref().map(|key| snapshot.hasher.hash_key(key));
             hashes.into_iter().for_each(|hash| snapshot.recent.prefetch(hash));
         }
     }

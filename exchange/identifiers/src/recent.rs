@@ -182,6 +182,12 @@ impl SortedIds {
         Self(ids)
     }
 
+    /// Returns the memory of the ids, for reuse.
+    pub(crate) fn into_buffer(mut self) -> Vec<UsedId> {
+        self.0.clear();
+        self.0
+    }
+
     pub(crate) fn ids(&self) -> &[UsedId] {
         &self.0
     }

@@ -465,7 +465,10 @@ impl Core {
         for (n, port) in &mut self.commands {
             let came = port.take();
             if *n == present && self.leads {
-                sent.extend(came.into_iter().map(|(_, bytes)| (lane_of(&bytes), bytes)));
+                let unpacked = |bytes: &[u8]| bus::Verdict::default().unpacked(bytes).unwrap().to_vec();
+                sent.extend(
+                    came.iter().map(|(_, bytes)| unpacked(bytes)).map(|bytes| (lane_of(&bytes), bytes)),
+                );
             }
         }
         self.sent.extend(sent.iter().cloned());

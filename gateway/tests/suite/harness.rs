@@ -596,6 +596,10 @@ impl Harness {
         fix.set_possible_resend(false);
     }
 
+    pub(crate) fn send_test_request(&mut self, client: usize) {
+        self.clients[client].fix.send_test_request(self.now);
+    }
+
     /// Sends a LedgerBatchRequest with these bytes as its operations.
     pub(crate) fn send_batch(&mut self, client: usize, token: u64, operations: &[u8]) {
         self.clients[client].fix.send(self.now, "UB", |f| {

@@ -138,6 +138,8 @@ fn a_news_message_replaces_reports_that_were_removed_while_the_client_was_away()
 fn after_a_reset_only_reports_that_had_one_of_the_new_numbers_are_resent() {
     let mut harness = with_iceberg(with_daily_reset());
     sell(&mut harness, 0..1);
+    // The client confirms these fills, so that the reset does not repeat them.
+    harness.run_seconds(2);
     harness.log_out(0);
     harness.settle();
     // This fill happens yesterday, but is first sent today.
@@ -159,13 +161,13 @@ fn after_a_reset_only_reports_that_had_one_of_the_new_numbers_are_resent() {
 /// overtook a resend, QuickFIX would never ask for the report that has the expected number.
 #[test]
 fn no_session_message_that_interrupts_a_resend_hides_a_fill() {
-    let interruptions: [fn(&mut Harness); 8] = [
-        |harness| harness.send(0, "1", "112=ping"),
-        |harness| harness.send(0, "0", ""),
-        |harness| harness.send(0, "2", "7=2|16=0"),
+    let interruptions: [fn(&mut Harness); 7] = [
+        |harness| harness.send_test_request(0),
+        // Both sides send heartbeats and test requests.
+        |harness| harness.run_seconds(40),
         // The gateway answers these two with a Reject.
-        |harness| harness.send(0, "1", ""),
-        |harness| harness.send(0, "A", "98=0|108=30"),
+        |harness| harness.send(0, "D", "11=a|55=ABC|54=1|38=one|40=1"),
+        |harness| harness.send(0, "ZZ", "58=an unknown type"),
         |harness| harness.log_out(0),
         |harness| harness.exceed_send_buffer(0),
         |harness| harness.shut_down(0),

@@ -91,7 +91,7 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
         Some(replica) => replica,
         None => fresh::<Exchange>(&limits)?,
     };
-    let (mut until, moment) = (replica.position().seq, moment_in(log, at));
+    let (mut until, moment) = (replica.position().seq, locate_time(log, at));
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
     scan_with_archive(log, expected, until.next().0, &mut |seen| match Frame::read(seen.message) {
         Ok(frame) if moment.includes(seen.position.seq, frame.header().timestamp) => {
@@ -110,7 +110,7 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
 /// Converts the time `at` into a cut-off that tells which frames of this log to include. Timestamps alone are
 /// not enough, because an operator may have reset the log's time backwards. The newest snapshot records where
 /// that happened.
-pub(crate) fn moment_in(log: &Path, at: Nanos) -> engine::Moment {
+pub(crate) fn locate_time(log: &Path, at: Nanos) -> engine::Moment {
     engine::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
 }
 

@@ -93,7 +93,7 @@ impl StatementArgs {
         let (mut opening, mut finder) = (None, PostingFinder::default());
         let mut writer = StatementWriter::new(self, out);
         let [before, until] =
-            [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::moment_in(&self.log, time));
+            [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::locate_time(&self.log, time));
         // The time of the closing balance. Initialise it with the time of the starting state (a snapshot, if
         // one was loaded), in case no frame is replayed after that.
         let mut closed_at = replica.stream_state().timestamp();

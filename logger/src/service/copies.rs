@@ -20,7 +20,7 @@ const ATTEMPTS_PER_MESSAGE: u64 = 40;
 
 /// The sources from which damage can be repaired, and the repair metrics.
 #[derive(Clone, Debug)]
-pub(super) struct Copies {
+pub(super) struct RepairSources {
     pub(super) peers: Vec<Peer>,
     /// The peers that keep an event journal.
     pub(super) event_peers: Vec<Peer>,
@@ -30,7 +30,7 @@ pub(super) struct Copies {
     pub(super) damaged: Gauge,
 }
 
-impl Copies {
+impl RepairSources {
     pub(super) fn of(started: &Started) -> Self {
         let Started { description: configuration, node, metrics, .. } = started;
         let others = configuration.nodes_of(Role::Logger).filter(|other| other.id != node.id);
@@ -114,7 +114,7 @@ impl Copies {
         for attempt in 0_u64.. {
             match damage.repair(dir, options, &mut self.sources(options.stream)) {
                 Ok(path) => {
-                    tracing::warn!(path = %path.display(), "damage was repaired from other copies; watch this disk: {}", cause_of(found));
+                    tracing::warn!(path = %path.display(), "damage was repaired from other copies; watch this disk: {}", describe_damage(found));
                     self.repairs.inc();
                     self.damaged.set(0);
                     return Ok(true);
@@ -123,7 +123,7 @@ impl Copies {
                     if attempt.is_multiple_of(ATTEMPTS_PER_MESSAGE) {
                         tracing::error!(
                             "this logger waits for the repair of damage: {error}. Start all other loggers. {}",
-                            cause_of(found)
+                            describe_damage(found)
                         );
                     }
                     anyhow::ensure!(!shutdown.requested(), "stopped before the damage was repaired");
@@ -174,7 +174,7 @@ impl Copies {
 }
 
 /// Describes the damage in `error`, omitting the advice to the operator.
-pub(super) fn cause_of(error: &JournalError) -> String {
+pub(super) fn describe_damage(error: &JournalError) -> String {
     match error {
         JournalError::Damaged { file, offset, number, fault, .. } => {
             format!("{}, offset {offset}, number {number}: {fault}", file.display())

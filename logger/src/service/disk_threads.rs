@@ -19,11 +19,8 @@ use wire::{Nanos, Seq};
 /// takes a fraction of a millisecond, which limits how long it can delay syncs and other threads on the same
 /// core. Hashing is still faster than any writer can fill segments.
 const SEALED_BYTES_PER_PAUSE: u64 = 128 << 10;
-/// How many bytes of a freshly written segment to hash between pauses. Its records are not verified again,
-/// which is four times faster.
-const FRESH_BYTES_PER_PAUSE: u64 = 512 << 10;
-/// How long after being appended a record is assumed to still be in the page cache, so that it can be hashed
-/// without being verified again. Because append times are only sampled, the effective limit can be up to
+/// A segment whose records were all appended within this time is sealed with the hash that the writer has
+/// computed. A segment that has filled more slowly is read again, to find damage. Because append times are only sampled, the effective limit can be up to
 /// twice this.
 const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
@@ -112,8 +109,8 @@ pub(super) struct MaintainedJournal {
     pub(super) freshness: Freshness,
 }
 
-/// Estimates which records were appended so recently that they are still in the page cache, and can be hashed
-/// without being verified again. It keeps two samples of (time, last appended record).
+/// Estimates which records were appended so recently that they are still in the page cache, where verifying
+/// them again would find nothing. It keeps two samples of (time, last appended record).
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Freshness(Option<[(Nanos, u64); 2]>);
 
@@ -136,7 +133,7 @@ impl MaintainedJournal {
     fn seal(&mut self, now: Nanos) -> Result<bool, JournalError> {
         let old = self.freshness.update(now, self.syncer.appended());
         let sealing = match self.syncer.first_unsealed() {
-            Some(first) if first > old => self.syncer.seal_fresh_in_part(FRESH_BYTES_PER_PAUSE)?,
+            Some(first) if first > old => self.syncer.seal_fresh_in_part(SEALED_BYTES_PER_PAUSE)?,
             _ => self.syncer.seal_in_part(SEALED_BYTES_PER_PAUSE)?,
         };
         if let Sealing::Sealed(Seal { last, chain, .. }) = sealing {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Outbound;
 
 /// Regenerated events are sent in chunks of about this many bytes.
-const PIECE_LEN: usize = 256 << 10;
+const CHUNK_LEN: usize = 256 << 10;
 /// The replay counts as caught up once a pass executes fewer than this many frames. The engines can
 /// retransmit the remaining events.
 const CAUGHT_UP_FRAMES: u64 = 1_000;
@@ -52,7 +52,7 @@ impl EventRebuild {
                 piece.extend_from_slice(event);
                 piece.resize(piece.len().next_multiple_of(8), 0);
                 *sent += 1;
-                is_wanted = piece.len() < PIECE_LEN || send(std::mem::take(&mut piece));
+                is_wanted = piece.len() < CHUNK_LEN || send(std::mem::take(&mut piece));
                 Ok(is_wanted)
             });
             is_wanted &= piece.is_empty() || send(std::mem::take(&mut piece));

@@ -12,7 +12,7 @@ mod page_cache;
 mod scrubber;
 
 use self::archive_mover::ArchiveMover;
-use self::copies::Copies;
+use self::copies::RepairSources;
 use self::disk_threads::{DiskTasks, Freshness, MaintainedJournal, SyncMetrics, SyncSchedule};
 use self::loss_watch::{LossWatch, WatchedState};
 use self::open::{LoggerOnDisk, Syncers};
@@ -52,7 +52,7 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
         damage.clone(),
     )?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
-    let copies = Copies::of(started);
+    let copies = RepairSources::of(started);
     let (mut node, Syncers { frames, events }) = open::open(started, &copies, replayer)?;
     if let Some(journal) = node.event_journal() {
         landmarks.get_or_init(|| journal.landmarks());

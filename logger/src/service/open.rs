@@ -1,6 +1,6 @@
 //! Opens the logger's journals, promise store and ports.
 
-use super::copies::Copies;
+use super::copies::RepairSources;
 use super::event_rebuild::EventRebuild;
 use super::page_cache::PageCache;
 use crate::{
@@ -39,7 +39,7 @@ pub(super) fn options(started: &Started, stream: Stream) -> Options {
 /// identity), and opens the node.
 pub(super) fn open(
     started: &Started,
-    copies: &Copies,
+    copies: &RepairSources,
     replayer: engine_state::Replayer,
 ) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
     let Started { description: configuration, node, .. } = started;
@@ -50,7 +50,7 @@ pub(super) fn open(
         crate::end_incarnation(&mut promise_store, IncarnationEnd::OtherLog)
             .context("cannot store the end of this logger's incarnation")?;
     }
-    let options = |stream| Options { power_cut: cache.was_dropped(), ..options(started, stream) };
+    let options = |stream| Options { power_cut: cache.may_have_lost_unsynced(), ..options(started, stream) };
     let mut journal = |name: &str, stream| {
         open_journal(&data.join(name), name, &options(stream), copies, &started.shutdown, &mut promise_store)
     };
@@ -62,7 +62,7 @@ pub(super) fn open(
     }
     let unsynced = if events.iter().chain([&frames]).any(Journal::has_failed_sync) {
         Unsynced::Failed
-    } else if cache.was_dropped() {
+    } else if cache.may_have_lost_unsynced() {
         Unsynced::Dropped
     } else {
         Unsynced::Intact
@@ -159,7 +159,7 @@ fn open_journal(
     directory: &Path,
     name: &str,
     options: &Options,
-    copies: &Copies,
+    copies: &RepairSources,
     shutdown: &node::Shutdown,
     promise_store: &mut PromiseFile,
 ) -> anyhow::Result<Journal> {

@@ -21,15 +21,15 @@ const UNKNOWN_MOUNT: &str = "unknown";
 /// deliberately never synced, so that they are lost along with other unsynced data.
 pub(super) struct PageCache {
     data: PathBuf,
-    boot: Note,
-    mounts: Note,
+    boot: MarkerFile,
+    mounts: MarkerFile,
     /// Whether `log/SYNCED` was in the page cache at startup. Only the logger reads that file, so this
     /// indicates that the cache has survived.
     is_watermark_cached: bool,
 }
 
 /// A marker file, with its content from the previous startup and its current value.
-struct Note {
+struct MarkerFile {
     path: PathBuf,
     before: Option<String>,
     now: String,
@@ -54,14 +54,14 @@ impl PageCache {
         boot.push_str(pretended.unwrap_or_default());
         Ok(Self {
             data: data.to_owned(),
-            boot: Note::read(data.join("boot-id"), boot)?,
-            mounts: Note::read(data.join("mounts"), mounts(data))?,
+            boot: MarkerFile::read(data.join("boot-id"), boot)?,
+            mounts: MarkerFile::read(data.join("mounts"), mounts(data))?,
             is_watermark_cached: journal::is_cached(&data.join("log/SYNCED")),
         })
     }
 
     /// Whether unsynced data may be lost.
-    pub(super) fn was_dropped(&self) -> bool {
+    pub(super) fn may_have_lost_unsynced(&self) -> bool {
         if self.boot.before.as_ref() != Some(&self.boot.now) {
             return true;
         }
@@ -83,7 +83,7 @@ impl PageCache {
     }
 }
 
-impl Note {
+impl MarkerFile {
     fn read(path: PathBuf, now: String) -> anyhow::Result<Self> {
         let before = match std::fs::read(&path) {
             Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
@@ -129,14 +129,14 @@ mod tests {
     fn only_a_note_of_the_same_boot_keeps_the_cache_valid() {
         let dir = directory();
         let read = || PageCache::read(dir.path()).unwrap();
-        assert!(read().was_dropped(), "nothing is noted");
+        assert!(read().may_have_lost_unsynced(), "nothing is noted");
         read().note().unwrap();
-        assert!(!read().was_dropped());
+        assert!(!read().may_have_lost_unsynced());
         let note = dir.path().join("boot-id");
         let whole = fs::read(&note).unwrap();
         for other in [&whole[..whole.len() / 2], b"", b"\xFF\xFE", b"another"] {
             fs::write(&note, other).unwrap();
-            assert!(read().was_dropped());
+            assert!(read().may_have_lost_unsynced());
         }
     }
 
@@ -145,14 +145,14 @@ mod tests {
         let dir = directory();
         let read = |pretended| PageCache::read_with(dir.path(), pretended).unwrap();
         read(None).note().unwrap();
-        assert!(read(Some("2")).was_dropped());
+        assert!(read(Some("2")).may_have_lost_unsynced());
         read(Some("2")).note().unwrap();
-        assert!(!read(Some("2")).was_dropped());
-        assert!(read(Some("3")).was_dropped() && read(None).was_dropped());
+        assert!(!read(Some("2")).may_have_lost_unsynced());
+        assert!(read(Some("3")).may_have_lost_unsynced() && read(None).may_have_lost_unsynced());
         // A changed boot id is detected even though the simulated suffix is the same.
         let note = dir.path().join("boot-id");
         fs::write(&note, "00000000-0000-4000-8000-000000000000\n2").unwrap();
-        assert!(read(Some("2")).was_dropped());
+        assert!(read(Some("2")).may_have_lost_unsynced());
     }
 
     #[test]
@@ -169,10 +169,10 @@ mod tests {
         assert_eq!(lines.len(), 3, "{whole}");
         for line in lines {
             fs::write(&note, whole.replacen(line, &format!("{line}0"), 1)).unwrap();
-            assert!(read().was_dropped(), "{line}");
+            assert!(read().may_have_lost_unsynced(), "{line}");
         }
         fs::write(&note, &whole).unwrap();
-        assert!(!read().was_dropped());
+        assert!(!read().may_have_lost_unsynced());
     }
 
     #[test]
@@ -184,7 +184,8 @@ mod tests {
             fs::copy(dir.path().join(note), copy.path().join(note)).unwrap();
         }
         assert!(
-            PageCache::read(copy.path()).unwrap().was_dropped() || mounts(dir.path()).contains(UNKNOWN_MOUNT)
+            PageCache::read(copy.path()).unwrap().may_have_lost_unsynced()
+                || mounts(dir.path()).contains(UNKNOWN_MOUNT)
         );
     }
 
@@ -200,9 +201,9 @@ mod tests {
                 Some(text) => fs::write(&note, text).unwrap(),
             }
             let cache = read();
-            assert_eq!(cache.was_dropped(), !cache.is_watermark_cached);
+            assert_eq!(cache.may_have_lost_unsynced(), !cache.is_watermark_cached);
         }
         fs::remove_file(dir.path().join("log/SYNCED")).unwrap();
-        assert!(read().was_dropped());
+        assert!(read().may_have_lost_unsynced());
     }
 }

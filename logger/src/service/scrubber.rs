@@ -2,7 +2,7 @@
 //! at a limited rate, and repairs damage from other copies. Files that readers have reported as damaged are
 //! checked first.
 
-use super::copies::{CONNECT_TIMEOUT, Copies, cause_of};
+use super::copies::{CONNECT_TIMEOUT, RepairSources, describe_damage};
 use archive::{DamageReports, HistoryClient, SnapshotError, SnapshotReader, SnapshotStore};
 use journal::{JournalError, Options, SegmentScrub, Syncer};
 use node::metrics::Counter;
@@ -42,7 +42,7 @@ enum ScrubbedFile {
 pub(super) struct Scrubber {
     journals: Vec<ScrubbedJournal>,
     snapshots: SnapshotStore,
-    copies: Copies,
+    copies: RepairSources,
     reports: DamageReports,
     rate: u64,
     /// The files whose repair has failed.
@@ -55,7 +55,7 @@ impl Scrubber {
     pub(super) fn new(
         started: &Started,
         journals: Vec<ScrubbedJournal>,
-        copies: Copies,
+        copies: RepairSources,
         reports: DamageReports,
     ) -> Self {
         let Started { description: configuration, node, metrics, .. } = started;
@@ -125,7 +125,7 @@ impl Scrubber {
     }
 
     fn check(&mut self, file: ScrubbedFile, rate: u64, shutdown: &Shutdown) {
-        let pace = Pace { rate, bytes: &self.bytes, shutdown };
+        let pace = ReadRateLimiter { rate, bytes: &self.bytes, shutdown };
         let result = match file {
             ScrubbedFile::Segment(index, first) => self.check_segment(&self.journals[index], first, &pace),
             ScrubbedFile::Snapshot(seq) => self.check_snapshot(seq, &pace),
@@ -141,7 +141,12 @@ impl Scrubber {
     }
 
     /// Scrubs and repairs a segment repeatedly until it is intact or a repair fails.
-    fn check_segment(&self, journal: &ScrubbedJournal, first: u64, pace: &Pace<'_>) -> Result<(), String> {
+    fn check_segment(
+        &self,
+        journal: &ScrubbedJournal,
+        first: u64,
+        pace: &ReadRateLimiter<'_>,
+    ) -> Result<(), String> {
         let mut last_cause = String::new();
         loop {
             let scrubbed = SegmentScrub::begin(&journal.dir, first).and_then(|scrub| {
@@ -150,7 +155,7 @@ impl Scrubber {
                 Ok(())
             });
             let Err(found) = scrubbed else { return Ok(()) };
-            let cause = cause_of(&found);
+            let cause = describe_damage(&found);
             if cause == last_cause {
                 return Err(format!("{cause}. It is still there after a repair: replace the disk"));
             }
@@ -165,7 +170,7 @@ impl Scrubber {
         }
     }
 
-    fn check_snapshot(&self, seq: Seq, pace: &Pace<'_>) -> Result<(), String> {
+    fn check_snapshot(&self, seq: Seq, pace: &ReadRateLimiter<'_>) -> Result<(), String> {
         let path = self.snapshots.path(seq);
         // The snapshot may have been pruned since it was listed.
         let Ok(file) = File::open(&path) else { return Ok(()) };
@@ -198,13 +203,13 @@ impl Scrubber {
 }
 
 /// Limits the rate of reading.
-struct Pace<'a> {
+struct ReadRateLimiter<'a> {
     rate: u64,
     bytes: &'a Counter,
     shutdown: &'a Shutdown,
 }
 
-impl Pace<'_> {
+impl ReadRateLimiter<'_> {
     /// Counts `bytes` as read and sleeps long enough to stay within the rate limit. Returns false on
     /// shutdown.
     fn wait(&self, bytes: usize) -> bool {
@@ -218,7 +223,7 @@ impl Pace<'_> {
 
 struct PacedReader<'a> {
     file: File,
-    pace: &'a Pace<'a>,
+    pace: &'a ReadRateLimiter<'a>,
 }
 
 impl Read for PacedReader<'_> {

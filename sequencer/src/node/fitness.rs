@@ -18,7 +18,7 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.control.is_clock_confirmed()
             && !self.ports.control.stands_still()
             && !self.is_deaf
-            && self.leaving_since.is_none()
+            && self.shutdown_began_at.is_none()
     }
 
     /// Notices that this leader can send but not receive. No commands reach such a leader, so the supervisors
@@ -71,12 +71,12 @@ impl<T: Transport> SequencerNode<T> {
     /// Returns true once there is no reason to wait: this sequencer is not the leader, no other sequencer is
     /// ready, or the failover timeout has passed.
     pub fn hand_over(&mut self, now: Nanos) -> bool {
-        if self.leaving_since.is_none() {
-            (self.leaving_since, self.due) = (Some(now), now);
+        if self.shutdown_began_at.is_none() {
+            (self.shutdown_began_at, self.due) = (Some(now), now);
         }
         let is_recent = |at: Nanos| now.since(at) < self.settings.failover;
         !self.leads()
             || !self.successor_heard_at.is_some_and(is_recent)
-            || !self.leaving_since.is_some_and(is_recent)
+            || !self.shutdown_began_at.is_some_and(is_recent)
     }
 }

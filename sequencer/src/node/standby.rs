@@ -1,6 +1,6 @@
 //! The standby role: follows the leader's log, starting from a snapshot if this sequencer has no history.
 
-use super::{REMEMBERED_POSITIONS, SequencerNode, SequencerPorts};
+use super::{CHAIN_WINDOW_LEN, SequencerNode, SequencerPorts};
 use crate::committed_state::{CommittedState, FrameUpdate};
 use anyhow::Context;
 use archive::{Action, MAX_ACTIONS_PER_CYCLE, Progress, SnapshotMetadata};
@@ -109,7 +109,7 @@ pub(super) fn restore(
     let stream_state =
         cluster::StreamState::read(snapshot.ledger()).with_context(|| format!("the snapshot after {at}"))?;
     state.restore(stream_state, snapshot.definitions());
-    Ok(CommittedStream::resume(at, REMEMBERED_POSITIONS, state.stream_state.epoch_info().cloned()))
+    Ok(CommittedStream::resume(at, CHAIN_WINDOW_LEN, state.stream_state.epoch_info().cloned()))
 }
 
 /// Checks that a sequencer can start from this snapshot.

@@ -47,7 +47,7 @@ pub struct Entry {
     #[schema(value_type = String)]
     pub to_account: AccountName,
     /// The amount.
-    #[schema(value_type = String)]
+    #[schema(format = "decimal", value_type = String)]
     pub amount: Amount,
     /// The currency.
     pub currency: String,

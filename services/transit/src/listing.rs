@@ -91,7 +91,7 @@ pub struct Listed {
     /// The event with which it was sent.
     pub seq: u64,
     /// The amount on hold.
-    #[schema(value_type = String)]
+    #[schema(format = "decimal", value_type = String)]
     pub amount: Amount,
     /// The request, to be passed on unchanged.
     #[schema(value_type = String)]

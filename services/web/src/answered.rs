@@ -64,7 +64,7 @@ pub(crate) struct AnsweredOrders {
     /// The highest event number that any response has reflected. Reads wait until the state reaches it.
     last: AtomicU64,
     /// The event number that reads have timed out waiting for, and the time of the first timeout.
-    late: Mutex<Option<(u64, Nanos)>>,
+    timed_out: Mutex<Option<(u64, Nanos)>>,
     orders: Mutex<Orders>,
 }
 
@@ -137,7 +137,7 @@ impl AnsweredOrders {
     }
 
     /// Waits until the state includes the effects of all responses so far. Returns false on timeout.
-    pub(crate) async fn arrived(app: &App) -> bool {
+    pub(crate) async fn wait_until_reflected(app: &App) -> bool {
         let last = app.answered.last.load(Ordering::Acquire);
         if app.state().place.outbound.0 >= last {
             return true;
@@ -146,8 +146,8 @@ impl AnsweredOrders {
             wait_for(app, |state| (state.place.outbound.0 >= last).then_some(())).await.is_some();
         if !has_arrived {
             let now = app.clock.now();
-            let mut late = app.answered.late.lock().unwrap_or_else(PoisonError::into_inner);
-            match *late {
+            let mut timed_out = app.answered.timed_out.lock().unwrap_or_else(PoisonError::into_inner);
+            match *timed_out {
                 // Reads have waited `LOST_AFTER` for the same event. Assume that the loggers lost it and the
                 // cluster was restarted with `lockstep recover`, which reuses the lost event numbers. Clear
                 // the target so that reads stop waiting.
@@ -155,7 +155,7 @@ impl AnsweredOrders {
                     let _ = app.answered.last.compare_exchange(last, 0, Ordering::AcqRel, Ordering::Acquire);
                 }
                 Some((event, _)) if event == last => {}
-                _ => *late = Some((last, now)),
+                _ => *timed_out = Some((last, now)),
             }
         }
         has_arrived

@@ -57,10 +57,13 @@ impl Calls {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Auction {
     /// The indicative price; null if nothing would trade.
+    #[schema(format = "decimal")]
     price: Option<String>,
     /// The quantity that would trade.
+    #[schema(format = "decimal")]
     matched_quantity: String,
     /// The quantity executable at the indicative price that would stay unfilled.
+    #[schema(format = "decimal")]
     imbalance_quantity: String,
     /// The side of the imbalance.
     imbalance_side: Option<Side>,

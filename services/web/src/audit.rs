@@ -32,7 +32,7 @@ pub(crate) struct AuditRecord {
     pub(crate) seq: Seq,
     /// The operator who issued the command, and the reason given. Empty if this record's event does not carry
     /// that information; another record of the same command may have it.
-    pub(crate) act: OperatorAction,
+    pub(crate) attribution: OperatorAction,
     /// The encoded [`Fact`], padded with zeros.
     text: [u8; MAX_TEXT_LEN],
 }
@@ -49,7 +49,7 @@ pub(crate) enum Fact {
 }
 
 impl AuditRecord {
-    pub(crate) fn new(at: Nanos, seq: Seq, act: OperatorAction, fact: Fact) -> Self {
+    pub(crate) fn new(at: Nanos, seq: Seq, attribution: OperatorAction, fact: Fact) -> Self {
         let text = match fact {
             Fact::Effect(words) => words,
             Fact::Approver(name) => format!("{APPROVED_BY}{name}"),
@@ -57,7 +57,7 @@ impl AuditRecord {
             // the text only up to the first zero and therefore ignore it.
             Fact::Command { kind, words } => format!("\0{kind}\0{words}"),
         };
-        let mut record = Self { at, seq, act, text: [0; MAX_TEXT_LEN] };
+        let mut record = Self { at, seq, attribution, text: [0; MAX_TEXT_LEN] };
         record.text.iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte);
         record
     }
@@ -98,7 +98,8 @@ impl ExchangeState {
             }
             (None, _) => (String::new(), OperatorAction::default()),
         };
-        let act = receipt.map(|receipt| receipt.act).or_else(|| echo?.command.act()).unwrap_or(reported);
+        let attribution =
+            receipt.map(|receipt| receipt.act).or_else(|| echo?.command.act()).unwrap_or(reported);
         let mut facts = vec![Fact::Effect(effect)];
         facts.extend(attached.value().map(|Approval { by, .. }| Fact::Approver(by.to_string())));
         if let Some(Echo { command, attached }) = echo {
@@ -108,8 +109,10 @@ impl ExchangeState {
             facts.extend(words.chars().collect::<Vec<_>>().chunks(CHARS_PER_RECORD).map(piece));
         }
         for fact in facts {
-            self.history
-                .push(LogKey::Audit, &AuditRecord::new(header.timestamp, header.cause_seq, act, fact));
+            self.history.push(
+                LogKey::Audit,
+                &AuditRecord::new(header.timestamp, header.cause_seq, attribution, fact),
+            );
         }
     }
 }

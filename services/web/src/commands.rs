@@ -6,7 +6,7 @@ use wire::{Event, EventData, Seq};
 /// The most bytes buffered for one command. A larger command, such as an end of day with millions of orders,
 /// is applied in parts. A ledger request stays far below this limit, even with the events of the holds that
 /// expire before it.
-const MAX_HELD_LEN: usize = 32 << 20;
+const MAX_BUFFERED_LEN: usize = 32 << 20;
 
 /// Owned copies of events, stored back to back in one buffer.
 #[derive(Debug, Default)]
@@ -75,7 +75,7 @@ impl CommandBuffer {
             // Engines of earlier releases do not set the header flag that announces more events of the same
             // command. For a multi-leg transfer, therefore also check whether legs remain.
             Ok(EventData::LegPosted(leg)) => header.is_continued() || leg.nth < leg.total,
-            _ => header.is_continued() && self.held.size() < MAX_HELD_LEN,
+            _ => header.is_continued() && self.held.size() < MAX_BUFFERED_LEN,
         }
     }
 }

@@ -14,7 +14,7 @@ use wire::{Event, InstrumentId, Money, Nanos, OrderId, Price, Qty, TradeId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Each longer candle resolution, paired with the shorter one that it is aggregated from.
-const MADE_OF: [(Resolution, Resolution); 5] = {
+const AGGREGATED_FROM: [(Resolution, Resolution); 5] = {
     use Resolution::{Day, FiveMinutes, Hour, Minute, Month, Week};
     [(FiveMinutes, Minute), (Hour, FiveMinutes), (Day, Hour), (Week, Day), (Month, Day)]
 };
@@ -176,7 +176,7 @@ impl ExchangeState {
     ) -> io::Result<()> {
         let of_trades = [Resolution::Second, Resolution::Minute].map(|resolution| (resolution, None));
         for (resolution, made_of) in
-            of_trades.into_iter().chain(MADE_OF.map(|(long, short)| (long, Some(short))))
+            of_trades.into_iter().chain(AGGREGATED_FROM.map(|(long, short)| (long, Some(short))))
         {
             let begin = resolution.begin(at);
             let parts = match made_of {

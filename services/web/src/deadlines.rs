@@ -58,7 +58,7 @@ impl Deadlines {
             let detail =
                 "not sent, because the exchange has not answered an earlier deadline of this key: resend it";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
-                .later(Nanos::SECOND)
+                .with_retry_after(Nanos::SECOND)
         })
     }
 

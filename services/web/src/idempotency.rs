@@ -65,7 +65,7 @@ impl IdempotencyKey {
 
     /// The key's full text, if it must be sent along with the request because `cl_ord_id` holds only its
     /// hash.
-    pub(crate) fn string_beside(&self, cl_ord_id: ClOrdId) -> Option<LongId> {
+    pub(crate) fn full_text_if_needed(&self, cl_ord_id: ClOrdId) -> Option<LongId> {
         (cl_ord_id.is_hashed() && cl_ord_id == self.cl_ord_ids[0]).then(|| LongId::new(&self.text))
     }
 
@@ -210,7 +210,7 @@ impl From<Rejection> for Problem {
         let status = StatusCode::from_u16(rejection.status()).unwrap_or(StatusCode::CONFLICT);
         let problem = Self::new(status, code, rejection.to_string());
         match rejection.retry_after() {
-            Some(seconds) => problem.later(Nanos(seconds * Nanos::SECOND.0)),
+            Some(seconds) => problem.with_retry_after(Nanos(seconds * Nanos::SECOND.0)),
             None => problem.of(IDEMPOTENCY_KEY),
         }
     }

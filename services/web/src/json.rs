@@ -3,7 +3,7 @@
 //! floats. Times are milliseconds since the Unix epoch.
 
 use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
-use crate::state::{ExchangeState, entered_as, unplaced};
+use crate::state::{ExchangeState, entered_as, unplaced_order};
 use fix::decimal;
 use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
@@ -243,20 +243,26 @@ pub(crate) struct Order {
     /// When a `goodTillDate` order expires, in Unix milliseconds.
     pub(crate) expire_time: Option<u64>,
     /// The limit price, if any.
+    #[schema(format = "decimal")]
     pub(crate) price: Option<String>,
     /// The trigger price of a stop order.
+    #[schema(format = "decimal")]
     pub(crate) stop_price: Option<String>,
     /// Whether the order is post-only: rejected if it would match on entry.
     pub(crate) post_only: bool,
     /// The self-trade prevention mode.
     pub(crate) self_trade_prevention: SelfTradePrevention,
     /// The total quantity, including the filled quantity.
+    #[schema(format = "decimal")]
     pub(crate) quantity: String,
     /// The cumulative filled quantity.
+    #[schema(format = "decimal")]
     pub(crate) filled_quantity: String,
     /// The quantity still open.
+    #[schema(format = "decimal")]
     pub(crate) remaining_quantity: String,
     /// The average fill price. Null if nothing is filled.
+    #[schema(format = "decimal")]
     pub(crate) average_price: Option<String>,
     /// The order's status.
     pub(crate) status: Status,
@@ -301,7 +307,7 @@ impl Order {
         account: AccountId,
         state: &ExchangeState,
     ) -> Self {
-        Self::new(&OrderView { account, ..unplaced(terms, entered_as) }, entered_as, Nanos(0), state)
+        Self::new(&OrderView { account, ..unplaced_order(terms, entered_as) }, entered_as, Nanos(0), state)
     }
 
     pub(crate) fn new(view: &OrderView, entered_as: ClOrdId, since: Nanos, state: &ExchangeState) -> Self {
@@ -352,10 +358,13 @@ pub(crate) struct Fill {
     /// The type of the filled order, if known.
     pub(crate) order_type: Option<OrderType>,
     /// The trade price.
+    #[schema(format = "decimal")]
     pub(crate) price: String,
     /// The traded quantity.
+    #[schema(format = "decimal")]
     pub(crate) quantity: String,
     /// The fee paid, in the instrument's currency.
+    #[schema(format = "decimal")]
     pub(crate) fee: Option<String>,
     /// Whether the order was resting when it was filled; absent in auctions.
     pub(crate) maker: Option<bool>,
@@ -428,8 +437,10 @@ pub(crate) struct Movement {
     /// The currency, or the symbol of the shares.
     pub(crate) asset: String,
     /// The amount: positive for a credit, negative for a debit.
+    #[schema(format = "decimal")]
     pub(crate) amount: String,
     /// The balance after the movement, including reserved amounts.
+    #[schema(format = "decimal")]
     pub(crate) balance: String,
     /// The id of the trade that caused the movement, if any.
     pub(crate) trade_id: Option<String>,
@@ -474,8 +485,10 @@ pub(crate) struct Trade {
     /// The trade time, in Unix milliseconds.
     pub(crate) time: u64,
     /// The trade price.
+    #[schema(format = "decimal")]
     pub(crate) price: String,
     /// The traded quantity.
+    #[schema(format = "decimal")]
     pub(crate) quantity: String,
     /// The aggressor's side. Null in auctions.
     pub(crate) taker: Option<Side>,
@@ -529,14 +542,19 @@ pub(crate) struct Bar {
     /// The start of the interval, in Unix milliseconds.
     pub(crate) time: u64,
     /// The first price.
+    #[schema(format = "decimal")]
     pub(crate) open: String,
     /// The highest price.
+    #[schema(format = "decimal")]
     pub(crate) high: String,
     /// The lowest price.
+    #[schema(format = "decimal")]
     pub(crate) low: String,
     /// The last price.
+    #[schema(format = "decimal")]
     pub(crate) close: String,
     /// The traded quantity.
+    #[schema(format = "decimal")]
     pub(crate) volume: String,
 }
 

@@ -14,8 +14,10 @@ use wire::terms::{self, InstrumentTerms};
 #[serde(deny_unknown_fields)]
 pub(crate) struct TickBand {
     /// The lowest price of the band; 0 in the first one.
+    #[schema(format = "decimal")]
     pub(crate) from: String,
     /// The tick size: prices in this band are multiples of it.
+    #[schema(format = "decimal")]
     pub(crate) tick: String,
 }
 
@@ -24,8 +26,10 @@ pub(crate) struct TickBand {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct FeeTier {
     /// The rate for resting orders. Negative for a rebate, which never exceeds the same trade's taker fee.
+    #[schema(format = "decimal")]
     pub(crate) maker_fee: String,
     /// The rate for orders filled on entry or in an auction.
+    #[schema(format = "decimal")]
     pub(crate) taker_fee: String,
 }
 
@@ -42,20 +46,27 @@ pub(crate) struct Listing {
     /// The number of decimal places in quantities.
     pub(crate) quantity_decimals: u8,
     /// The tick size in the first band of `ticks`.
+    #[schema(format = "decimal")]
     pub(crate) tick: String,
     /// The lot size: quantities are multiples of it.
+    #[schema(format = "decimal")]
     pub(crate) lot: String,
     /// The current trading phase.
     pub(crate) phase: Phase,
     /// The last trade price.
+    #[schema(format = "decimal")]
     pub(crate) last_price: Option<String>,
     /// The lowest price at which a new order can sell now, if there is such a limit.
+    #[schema(format = "decimal")]
     pub(crate) lowest_price: Option<String>,
     /// The highest price at which a new order can buy now, if there is such a limit.
+    #[schema(format = "decimal")]
     pub(crate) highest_price: Option<String>,
     /// The tier 0 fee for resting orders, as a fraction of the trade's value.
+    #[schema(format = "decimal")]
     pub(crate) maker_fee: String,
     /// The tier 0 fee for orders filled on entry or in an auction, as a fraction of the trade's value.
+    #[schema(format = "decimal")]
     pub(crate) taker_fee: String,
     /// Whether this is a test instrument.
     pub(crate) test: bool,
@@ -66,6 +77,7 @@ pub(crate) struct Listing {
     /// The fee rates by tier, starting at 0. Tiers beyond the list use its last entry.
     pub(crate) fee_tiers: Vec<FeeTier>,
     /// The lowest value of an order, if there is such a limit.
+    #[schema(format = "decimal")]
     pub(crate) minimum_value: Option<String>,
     /// Whether the instrument is delisted: it has no orders and stays closed.
     pub(crate) delisted: bool,

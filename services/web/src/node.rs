@@ -477,7 +477,7 @@ impl EventHandler {
     fn begin(&mut self, started: &Started, limits: &market::Limits) -> EventPosition {
         let state = &self.state;
         let position = self.checkpoints.restore(&mut |from| {
-            let mut restored = state.read().unwrap_or_else(PoisonError::into_inner).begun_again(limits);
+            let mut restored = state.read().unwrap_or_else(PoisonError::into_inner).empty_copy(limits);
             restored.restore(from)?;
             *state.write().unwrap_or_else(PoisonError::into_inner) = restored;
             Ok(())

@@ -26,7 +26,7 @@ pub(crate) enum Client {
 impl Client {
     /// The parties charged for this client's requests: the client itself and, for a customer's key, the
     /// customer.
-    fn payers(self) -> impl Iterator<Item = Self> {
+    fn charged_parties(self) -> impl Iterator<Item = Self> {
         let owner = if let Self::Key(_, owner) = self { owner } else { None };
         std::iter::once(self).chain(owner.map(Self::Customer))
     }
@@ -49,7 +49,7 @@ pub(crate) struct RateLimiter {
     key_rate: u32,
     customer_rate: u32,
     /// The time at which each client's bucket will have drained.
-    paid_at: Mutex<BTreeMap<Client, Nanos>>,
+    drained_at: Mutex<BTreeMap<Client, Nanos>>,
 }
 
 /// Which limit was exceeded, and how long to wait before the requests would be allowed.
@@ -71,7 +71,7 @@ pub(crate) struct Quota {
 }
 
 fn debt(clients: &BTreeMap<Client, Nanos>, now: Nanos, client: Client) -> Nanos {
-    clients.get(&client).map_or(Nanos(0), |paid_at| paid_at.since(now))
+    clients.get(&client).map_or(Nanos(0), |drained_at| drained_at.since(now))
 }
 
 impl RateLimiter {
@@ -85,7 +85,7 @@ impl RateLimiter {
 
     /// Every rate must be at least 1.
     fn new([address_rate, key_rate, customer_rate]: [u32; 3]) -> Self {
-        Self { address_rate, key_rate, customer_rate, paid_at: Mutex::default() }
+        Self { address_rate, key_rate, customer_rate, drained_at: Mutex::default() }
     }
 
     pub(crate) fn rate_of(&self, client: Client) -> u32 {
@@ -101,7 +101,7 @@ impl RateLimiter {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Client, Nanos>> {
-        self.paid_at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.drained_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Charges for `requests` if they fit within the limits. More than one second's allowance never fits.
@@ -114,7 +114,7 @@ impl RateLimiter {
             let debt = debt(&clients, now, client).saturating_add(self.price(client, requests));
             Exceeded { client, wait: debt.since(Nanos::SECOND) }
         };
-        match client.payers().map(excess).max_by_key(|excess| excess.wait) {
+        match client.charged_parties().map(excess).max_by_key(|excess| excess.wait) {
             Some(exceeded) if exceeded.wait > Nanos(0) => Err(exceeded),
             _ => {
                 self.add_debt(&mut clients, now, client, requests);
@@ -130,14 +130,14 @@ impl RateLimiter {
 
     fn add_debt(&self, clients: &mut BTreeMap<Client, Nanos>, now: Nanos, client: Client, requests: u32) {
         if clients.len() >= MAX_CLIENTS && !clients.contains_key(&client) {
-            clients.retain(|_, paid_at| *paid_at > now);
+            clients.retain(|_, drained_at| *drained_at > now);
             if clients.len() >= MAX_CLIENTS / 2 {
                 clients.retain(|client, _| !matches!(client, Client::Address(_)));
             }
         }
-        for payer in client.payers() {
-            let paid_at = clients.entry(payer).or_default();
-            *paid_at = now.max(*paid_at).saturating_add(self.price(payer, requests));
+        for payer in client.charged_parties() {
+            let drained_at = clients.entry(payer).or_default();
+            *drained_at = now.max(*drained_at).saturating_add(self.price(payer, requests));
         }
     }
 
@@ -149,7 +149,7 @@ impl RateLimiter {
             self.rate_of(payer).saturating_sub(u32::try_from(used).unwrap_or(u32::MAX))
         };
         let limit = self.rate_of(client);
-        let remaining = client.payers().map(left).fold(limit, u32::min);
+        let remaining = client.charged_parties().map(left).fold(limit, u32::min);
         Quota { limit, remaining, reset: u32::from(remaining < limit) }
     }
 }

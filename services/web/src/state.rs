@@ -202,7 +202,7 @@ impl ExchangeState {
 
     /// Creates an empty state with the same API keys and history directory, into which a checkpoint can be
     /// loaded. `self` must not have applied any event.
-    pub(crate) fn begun_again(&self, limits: &market::Limits) -> Self {
+    pub(crate) fn empty_copy(&self, limits: &market::Limits) -> Self {
         Self {
             wallet: self.wallet.clone(),
             traders: self.traders.clone(),
@@ -366,7 +366,7 @@ impl ExchangeState {
         };
         let known = self.orders.order(order);
         let view = known.map_or_else(
-            || unplaced(Terms::limit(InstrumentId(0), Side::Buy, Price(0), Qty(0)), ClOrdId::default()),
+            || unplaced_order(Terms::limit(InstrumentId(0), Side::Buy, Price(0), Qty(0)), ClOrdId::default()),
             |known| known.view,
         );
         let execution = trade.and_then(|(trade, side)| {
@@ -642,7 +642,7 @@ pub(crate) fn entered_as(order: &TrackedOrder) -> ClOrdId {
 }
 
 /// A view of an order that has not been placed, and so has no id.
-pub(crate) fn unplaced(terms: Terms, cl_ord_id: ClOrdId) -> OrderView {
+pub(crate) fn unplaced_order(terms: Terms, cl_ord_id: ClOrdId) -> OrderView {
     OrderView {
         order: OrderId(0),
         terms,

@@ -26,22 +26,31 @@ pub(crate) struct Ticker {
     /// The indicative auction result, during a call phase.
     pub(crate) auction: Option<Auction>,
     /// The price of the last trade.
+    #[schema(format = "decimal")]
     pub(crate) last: Option<String>,
     /// The best bid's price and quantity.
+    #[schema(format = "decimal")]
     pub(crate) bid: Option<[String; 2]>,
     /// The best ask's price and quantity.
+    #[schema(format = "decimal")]
     pub(crate) ask: Option<[String; 2]>,
     /// The first price of the last 24 hours. The window advances every 5 minutes.
+    #[schema(format = "decimal")]
     pub(crate) open: Option<String>,
     /// The highest price of the last 24 hours.
+    #[schema(format = "decimal")]
     pub(crate) high: Option<String>,
     /// The lowest price of the last 24 hours.
+    #[schema(format = "decimal")]
     pub(crate) low: Option<String>,
     /// The quantity traded in the last 24 hours.
+    #[schema(format = "decimal")]
     pub(crate) volume: String,
     /// The 24-hour price change: `last` minus `open`.
+    #[schema(format = "decimal")]
     pub(crate) change: Option<String>,
     /// The 24-hour price change, as a percentage of `open`.
+    #[schema(format = "decimal")]
     pub(crate) change_percent: Option<String>,
 }
 

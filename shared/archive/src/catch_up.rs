@@ -111,7 +111,7 @@ pub struct CatchUp<S = SnapshotMetadata> {
     progress_at: Nanos,
     poll_at: Nanos,
     /// The number of consecutive fetches that delivered nothing. It drives the backoff.
-    failed_searches: u32,
+    empty_fetches: u32,
     /// Set when a fetch finds that no logger has the next frame or a snapshot after it. Holds that frame's
     /// sequence number.
     missing: Option<Seq>,
@@ -129,7 +129,7 @@ impl<S> CatchUp<S> {
             has_progress: false,
             progress_at: Nanos(0),
             poll_at: Nanos(0),
-            failed_searches: 0,
+            empty_fetches: 0,
             missing: None,
         }
     }
@@ -160,7 +160,7 @@ impl<S> CatchUp<S> {
     /// Returns to the live stream. A fetch in progress counts as failed, which increases the backoff.
     pub fn return_to_stream(&mut self) {
         if matches!(self.state, State::Probing(_) | State::Fetching) {
-            self.failed_searches = self.failed_searches.saturating_add(1);
+            self.empty_fetches = self.empty_fetches.saturating_add(1);
         }
         // Force a new subscription, which requests the missing frames again and restarts the stall timer.
         (self.state, self.subscribed) = (State::Streaming, Some(false));
@@ -258,7 +258,7 @@ impl<S> CatchUp<S> {
     /// otherwise returns to the live stream.
     fn end(&mut self, now: Nanos, at: &Progress<'_>) -> Option<Action<'_, S>> {
         if self.has_progress {
-            self.failed_searches = 0;
+            self.empty_fetches = 0;
             self.choose(now, at);
         } else {
             self.return_to_stream();
@@ -275,7 +275,7 @@ impl<S> CatchUp<S> {
     /// Whether the retransmission of a committed frame is overdue.
     #[must_use]
     pub fn is_stalled(&self, now: Nanos, at: &Progress<'_>) -> bool {
-        let limit = STALLED_AFTER.0 << self.failed_searches.min(MAX_DOUBLINGS);
+        let limit = STALLED_AFTER.0 << self.empty_fetches.min(MAX_DOUBLINGS);
         self.state == State::Streaming
             && at.next <= at.target.seq
             && at.requested_since.is_some_and(|since| now.since(since).0 >= limit)

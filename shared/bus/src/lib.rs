@@ -28,8 +28,8 @@
 //! Invariants:
 //!
 //! - Frames are delivered in order and at most once.
-//! - A process reads each group from the kernel once and validates each datagram once ([`Verdict`]). Its
-//!   nodes borrow the same bytes and consume them as a [`FrameBatch`].
+//! - A process reads each group from the kernel once, and unpacks and validates each datagram once
+//!   ([`Verdict`]). Its nodes borrow the same bytes and consume them as a [`FrameBatch`].
 //! - The protocol state machines are pure and `Clone`: time and datagrams are inputs.
 //! - Except at start-up and in bursts, frames of up to [`wire::MAX_FRAME_LEN`] bytes cause no allocation.
 //!   Longer frames need separate memory, and are fragmented if they do not fit in a datagram.
@@ -55,6 +55,8 @@
 //!   writes one ring that the others only read. They share no locks, queues or acknowledgements, so a dead or
 //!   frozen process delays nobody. A group uses shared memory only if all its members do, so no datagram
 //!   arrives twice and earlier releases need no special case.
+//! - Messages are [packed](packing) when a datagram is filled, and unpacked after the check for duplicates.
+//!   Rings, windows and nodes see only whole messages, and the successor's copy of an event is never unpacked.
 //! - Aeron replaces only a group's socket, not the whole transport, because sequence numbers, heartbeats,
 //!   retransmission and history are still needed on top of it.
 

@@ -236,6 +236,7 @@ impl<S: Socket> Publication for MulticastPublication<S> {
     fn set_rules(&mut self, rules: Rules) {
         if self.rules.replace(rules) != Some(rules) {
             self.publisher.set_padding(rules.pads_datagrams());
+            self.publisher.set_packing(rules.packs_messages());
             self.socket.set_rules(rules);
         }
     }
@@ -444,8 +445,8 @@ impl<S: Socket> MulticastSubscription<S> {
 /// has the header that names the engine, so the later ones yield `None`. They are still covered by the
 /// event's checksum, which is in that header.
 fn engine_of(datagram: &[u8]) -> Option<NodeId> {
-    let speaker = mold::first_message(datagram)?.get(std::mem::offset_of!(EventHeader, speaker)..)?;
-    Some(NodeId(u16::from_le_bytes(*speaker.first_chunk()?)))
+    const AT: usize = std::mem::offset_of!(EventHeader, speaker);
+    mold::head_of_first_message(datagram).map(|head| NodeId(u16::from_le_bytes([head[AT], head[AT + 1]])))
 }
 
 impl<S: Socket> Subscription for MulticastSubscription<S> {
@@ -510,6 +511,10 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
 
     fn take_ack(&mut self) -> Option<Ack> {
         self.ack.take()
+    }
+
+    fn has_received_packed(&self) -> bool {
+        self.receiver.has_received_packed()
     }
 
     fn announced_next(&self) -> Option<u64> {
@@ -633,12 +638,14 @@ mod tests {
     #[test]
     fn a_datagram_names_its_engine_if_an_event_begins_in_it() {
         let session = Session::new(*b"DEM", crate::StreamKind::Events, 1).expect("a tag");
-        let engines_of = |length: usize| {
-            let mut event = vec![0xEE; length];
+        let engines_of = |length: usize, count: usize| {
+            let mut event = vec![0; length];
+            event[4..6].copy_from_slice(&(length as u16).to_le_bytes());
             let engine = wire::event::PublishingEngine { node: NodeId(7), ..Default::default() };
             wire::event::set_publisher(&mut event, engine);
             let mut publisher = Publisher::new(&PublisherConfig { ring: 4, ..PublisherConfig::new(session) });
-            publisher.publish(&event);
+            publisher.set_packing(true);
+            (0..count).for_each(|_| _ = publisher.publish(&event));
             publisher.flush();
             let mut engines = Vec::new();
             while let Some(transmit) = publisher.poll_transmit() {
@@ -646,8 +653,9 @@ mod tests {
             }
             engines
         };
-        assert_eq!(engines_of(200), [Some(NodeId(7))]);
-        assert_eq!(engines_of(3_000), [Some(NodeId(7)), None, None]);
+        assert_eq!(engines_of(200, 1), [Some(NodeId(7))]);
+        assert_eq!(engines_of(1_000, 4), [Some(NodeId(7))], "they are packed");
+        assert_eq!(engines_of(3_000, 1), [Some(NodeId(7)), None, None]);
         assert_eq!(engine_of(&mold::header(&session.to_bytes(), 1, 0)), None, "a heartbeat");
     }
 }

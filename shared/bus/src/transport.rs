@@ -148,6 +148,12 @@ pub trait Subscription {
         None
     }
 
+    /// Whether any session has had a datagram with packed messages. That shows that the cluster has activated
+    /// [packing](Rules::packs_messages).
+    fn has_received_packed(&self) -> bool {
+        false
+    }
+
     /// The sender's next sequence number, according to the session's most recent packet; `None` until a
     /// packet arrives.
     fn announced_next(&self) -> Option<u64>;

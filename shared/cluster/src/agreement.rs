@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::{Digest, NodeId, Position, Seq};
 
 /// The number of positions whose digests are kept for slower engines.
-const MAX_REMEMBERED: usize = 4_096;
+const MAX_KEPT_DIGESTS: usize = 4_096;
 
 /// Two engines with different digests at the same position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,7 +38,7 @@ impl DigestComparison {
         let PositionDigest { position: at, digest: Digest(digest) } = reported;
         let Some(&(position, earlier, one)) = self.seen.get(&at.seq) else {
             self.seen.insert(at.seq, (at, digest, node));
-            if self.seen.len() > MAX_REMEMBERED {
+            if self.seen.len() > MAX_KEPT_DIGESTS {
                 self.seen.pop_first();
             }
             return Ok(());

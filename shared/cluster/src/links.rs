@@ -12,7 +12,7 @@ use wire::{Nanos, NodeId};
 pub const PROBE_INTERVAL: Nanos = Nanos::from_millis(250);
 /// The datagram sizes that common tunnels can carry. Each round probes one of them, in addition to the
 /// minimum and maximum sizes.
-const USUAL_LENGTHS: [usize; 4] = [1_422, 1_372, 1_232, 512];
+const TUNNEL_DATAGRAM_SIZES: [usize; 4] = [1_422, 1_372, 1_232, 512];
 /// The number of recent probe rounds over which packet loss is measured.
 const ROUNDS: usize = 40;
 /// A full-size probe is expected to arrive at least once in this many rounds.
@@ -98,7 +98,7 @@ struct Round {
 
 /// The most recent probe rounds received from one sender.
 #[derive(Clone, Debug, Default)]
-struct Arrivals {
+struct ProbeRounds {
     rounds: BTreeMap<u64, Round>,
     /// The first round received from the sender's current process.
     first: u64,
@@ -113,7 +113,7 @@ pub struct Links {
     due: Nanos,
     /// The bytes that are added to each datagram on its way out.
     overhead: usize,
-    peers: BTreeMap<NodeId, Arrivals>,
+    peers: BTreeMap<NodeId, ProbeRounds>,
 }
 
 /// The size of a node's datagrams, in bytes.
@@ -139,7 +139,7 @@ impl Links {
             next: Probe { cluster, from: node, round: 0, longest, length: HEADER_LEN },
             due: Nanos(0),
             overhead,
-            peers: peers.into_iter().map(|peer| (peer, Arrivals::default())).collect(),
+            peers: peers.into_iter().map(|peer| (peer, ProbeRounds::default())).collect(),
         }
     }
 
@@ -151,7 +151,8 @@ impl Links {
         self.due = now.next_period(PROBE_INTERVAL);
         self.next.round += 1;
         let longest = usize::from(self.next.longest);
-        let usual = USUAL_LENGTHS[self.next.round as usize % USUAL_LENGTHS.len()] - self.overhead;
+        let usual =
+            TUNNEL_DATAGRAM_SIZES[self.next.round as usize % TUNNEL_DATAGRAM_SIZES.len()] - self.overhead;
         Some([HEADER_LEN, usual.min(longest), longest].map(|length| Probe { length, ..self.next }))
     }
 
@@ -164,7 +165,7 @@ impl Links {
         if newest.is_none_or(|newest| {
             newest.saturating_sub(probe.round) > RECENT_ROUNDS as u64 || is_restarted(newest)
         }) {
-            *arrivals = Arrivals { first: probe.round, ..Arrivals::default() };
+            *arrivals = ProbeRounds { first: probe.round, ..ProbeRounds::default() };
         }
         let round = arrivals.rounds.entry(probe.round).or_default();
         round.has_shortest |= probe.length == HEADER_LEN;

@@ -13,7 +13,7 @@ pub struct LoggerQuorum {
     committed: Seq,
     /// When the timeout last restarted: at the last commit, or when the observer resumed after a stall of its
     /// own.
-    counts_from: Nanos,
+    timeout_started_at: Nanos,
     checked_at: Nanos,
 }
 
@@ -25,7 +25,7 @@ impl LoggerQuorum {
             timeout,
             heard_at: BTreeMap::new(),
             committed: Seq(0),
-            counts_from: Nanos(0),
+            timeout_started_at: Nanos(0),
             checked_at: Nanos(0),
         }
     }
@@ -38,10 +38,11 @@ impl LoggerQuorum {
     /// Whether too few of the epoch's voters are left to commit anything.
     pub fn is_lost(&mut self, now: Nanos, voters: &Electorate, committed: Seq) -> bool {
         if committed > self.committed || now.since(self.checked_at) >= self.timeout {
-            (self.committed, self.counts_from) = (committed, now);
+            (self.committed, self.timeout_started_at) = (committed, now);
         }
         self.checked_at = now;
-        if now.since(self.counts_from) < self.timeout || self.heard_at.is_empty() || voters.is_empty() {
+        if now.since(self.timeout_started_at) < self.timeout || self.heard_at.is_empty() || voters.is_empty()
+        {
             return false;
         }
         let is_heard =

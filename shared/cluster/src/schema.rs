@@ -10,13 +10,16 @@ use wire::{CommandKind, Event, ExtraCommandKind, Frame, FrameError, Rules};
 /// The version of the cluster's own behaviour (digests, datagram format, authentication) with which a custom
 /// service starts a new log. The exchange does not use this constant, because its rules version governs both
 /// the application and the cluster. Level N means the cluster behaviour of the exchange's rules version N.
-pub const LEVEL: u8 = 7;
+pub const LEVEL: u8 = 9;
+
+/// The first [revision](REVISION) whose activation also raises the [level](LEVEL) of an existing log.
+pub const RAISES_LEVEL_SINCE: u8 = 2;
 
 /// The newest *revision* of the library that hosts a custom service on the cluster. A new log starts at this
 /// revision. A library change that alters the outcome of commands gets a new revision, and takes effect only
 /// when a command in the log activates it, independently of the service's own version. Release 0.3.0 has
 /// revision 0.
-pub const REVISION: u8 = 1;
+pub const REVISION: u8 = 2;
 
 /// Builds the command that activates `version` of a custom service, together with the newest library revision
 /// ([`REVISION`]). The command never lowers a version or revision that is already active.

@@ -36,6 +36,8 @@ pub struct StreamUpdate {
     snapshot: Option<Position>,
     /// The rules that the frame activates, if any.
     rules: Option<Rules>,
+    /// The [level](crate::schema::LEVEL) to which the frame raises a custom service's log, or 0.
+    raised_level: u8,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -109,14 +111,18 @@ impl StreamUpdate {
         let snapshot = kind.filter(|kind| kind.takes_snapshot()).map(|_| frame.position());
         // A `RulesVersion` from an operator has a source sequence number, so the code above classified it as
         // a plain `Change::Command`. Extract the activated version here, whoever sent the command.
-        let rules = match kind {
+        let activation = match kind {
             Some(CommandKind::RulesVersion) => match frame.command() {
-                Ok(Command::RulesVersion(body)) => Some(body.rules),
+                Ok(Command::RulesVersion(body)) => Some(body),
                 _ => None,
             },
             _ => None,
         };
-        Self { timestamp: header.timestamp, change, snapshot, rules }
+        let raising =
+            activation.filter(|body| crate::schema::revision_of(body) >= crate::schema::RAISES_LEVEL_SINCE);
+        let (rules, raised_level) =
+            (activation.map(|body| body.rules), raising.map_or(0, |body| body.reserved[0]));
+        Self { timestamp: header.timestamp, change, snapshot, rules, raised_level }
     }
 }
 
@@ -195,6 +201,9 @@ impl StreamState {
         // Ignore a downgrade of the rules version, except in an exchange's log (level 0), which allows it.
         self.rules =
             update.rules.filter(|rules| self.level == 0 || *rules > self.rules).unwrap_or(self.rules);
+        if self.level != 0 {
+            self.level = self.level.max(update.raised_level);
+        }
         match update.change {
             Change::Command(gateway, number) | Change::ResetTime(gateway, number, _) => {
                 let GatewayInstance { gateway, incarnation } = gateway;

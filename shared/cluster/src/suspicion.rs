@@ -8,18 +8,18 @@ use wire::Nanos;
 /// failover timeout grows. Tolerating a few keeps a brief overload from delaying the next real failover.
 const IGNORED_ALARMS: u32 = 3;
 /// The initial decay period. The false alarm count drops by one for each period without a new alarm.
-const MIN_MEMORY: Nanos = Nanos(5 * Nanos::SECOND.0);
+const MIN_DECAY_PERIOD: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// The maximum decay period. The period doubles whenever a new false alarm shows that the count decayed too
 /// soon.
-const MAX_MEMORY: Nanos = Nanos(160 * Nanos::SECOND.0);
+const MAX_DECAY_PERIOD: Nanos = Nanos(160 * Nanos::SECOND.0);
 /// The decay period resets to its minimum once the alarm count has been zero for this many periods.
-const CALM_FACTOR: u32 = 4;
+const DECAY_RESET_PERIODS: u32 = 4;
 /// When this host was paused by a long-running command, other hosts are probably executing it too. They may
 /// take this many times as long as this host did before they are suspected.
 const SLOWEST_PEER: u64 = 3;
 /// The maximum by which the failover timeout is extended after the observing node has itself been paused. It
 /// bounds the extra delay if the watched node really has failed.
-const MAX_ALLOWANCE: Nanos = Nanos(5 * Nanos::SECOND.0);
+const MAX_TIMEOUT_EXTENSION: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// How long an active node may go without a heartbeat before it is considered failed.
 ///
@@ -61,7 +61,7 @@ impl SuspicionTimeout {
             longest,
             alarms: 0,
             last: Nanos(0),
-            memory: MIN_MEMORY,
+            memory: MIN_DECAY_PERIOD,
             observed_at: None,
             allowance: Nanos(0),
             allowance_until: Nanos(0),
@@ -70,7 +70,7 @@ impl SuspicionTimeout {
     }
 
     /// The false alarm count at `now`, after decay.
-    fn remembered(&self, now: Nanos) -> u32 {
+    fn decayed_count(&self, now: Nanos) -> u32 {
         let expired = now.since(self.last).0 / self.memory.0;
         self.alarms.saturating_sub(u32::try_from(expired).unwrap_or(u32::MAX))
     }
@@ -87,7 +87,7 @@ impl SuspicionTimeout {
         let Some(before) = self.observed_at.replace(now) else { return };
         let pause = now.since(before);
         if pause > usual_gap {
-            let allowance = Nanos(pause.0.saturating_mul(SLOWEST_PEER)).min(MAX_ALLOWANCE);
+            let allowance = Nanos(pause.0.saturating_mul(SLOWEST_PEER)).min(MAX_TIMEOUT_EXTENSION);
             // Keep a larger timeout extension from an earlier, longer pause until it has run out: other hosts
             // may still be executing the command that caused that pause.
             if allowance >= self.allowance || now.since(self.allowed_at) > self.allowance {
@@ -104,7 +104,7 @@ impl SuspicionTimeout {
     }
 
     fn with_backoff(&self, now: Nanos) -> Nanos {
-        let doublings = self.remembered(now).saturating_sub(IGNORED_ALARMS);
+        let doublings = self.decayed_count(now).saturating_sub(IGNORED_ALARMS);
         let doubled =
             self.shortest.0.checked_shl(doublings).filter(|nanos| nanos >> doublings == self.shortest.0);
         Nanos(doubled.unwrap_or(u64::MAX)).min(self.longest)
@@ -112,12 +112,12 @@ impl SuspicionTimeout {
 
     /// Handles a false alarm: a node was replaced and is alive.
     pub fn handle_false_alarm(&mut self, now: Nanos) {
-        let calm = self.memory.0.saturating_mul(u64::from(self.alarms + CALM_FACTOR));
-        let remembered = self.remembered(now);
+        let calm = self.memory.0.saturating_mul(u64::from(self.alarms + DECAY_RESET_PERIODS));
+        let remembered = self.decayed_count(now);
         if now.since(self.last).0 >= calm {
-            self.memory = MIN_MEMORY;
+            self.memory = MIN_DECAY_PERIOD;
         } else if remembered < self.alarms {
-            self.memory = Nanos(self.memory.0 * 2).min(MAX_MEMORY);
+            self.memory = Nanos(self.memory.0 * 2).min(MAX_DECAY_PERIOD);
         }
         // Once the timeout is at its maximum, further alarms must not count, or it would take longer to
         // decrease.

@@ -9,7 +9,6 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 /// Length of a segment's header, in bytes.
 pub const HEADER_LEN: usize = size_of::<Layout>();
 const MAGIC: [u8; 8] = *b"LOCKSTEP";
-const FORMAT: u16 = 1;
 const CRC_AT: usize = HEADER_LEN - 4;
 
 const _: () = assert!(HEADER_LEN == 64);
@@ -30,6 +29,28 @@ impl fmt::Display for Stream {
             Self::Frames => "frames",
             Self::Events => "events",
         })
+    }
+}
+
+/// How a segment stores its messages. The value is the version in its header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u16)]
+pub(crate) enum Form {
+    /// Exactly as they were sent.
+    Plain = 1,
+    /// [Packed](packing), unless that would not make them shorter.
+    Packed = 2,
+}
+
+impl Form {
+    /// Appends the record of a message, with its padding.
+    #[inline]
+    pub(crate) fn add_record(self, message: &[u8], records: &mut Vec<u8>) {
+        match self {
+            Self::Plain => records.extend_from_slice(message),
+            Self::Packed => packing::pack(message, records),
+        }
+        records.resize(crate::segment::padded_len(records.len()), 0);
     }
 }
 
@@ -69,12 +90,16 @@ impl Header {
         self.before.seq.0 + 1
     }
 
-    /// Encodes the header with its checksum.
+    /// Encodes the header, with its checksum, for a segment whose messages are not packed.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; HEADER_LEN] {
+        self.encode(Form::Plain)
+    }
+
+    pub(crate) fn encode(&self, form: Form) -> [u8; HEADER_LEN] {
         let layout = Layout {
             magic: MAGIC,
-            format: FORMAT,
+            format: form as u16,
             stream: self.stream as u8,
             reserved: 0,
             before_epoch: self.before.epoch.0,
@@ -94,6 +119,10 @@ impl Header {
 
     /// Decodes and checks a header.
     pub fn of(bytes: &[u8; HEADER_LEN]) -> Result<Self, HeaderFault> {
+        Self::decode(bytes).map(|(header, _)| header)
+    }
+
+    pub(crate) fn decode(bytes: &[u8; HEADER_LEN]) -> Result<(Self, Form), HeaderFault> {
         if bytes.iter().all(|b| *b == 0) {
             return Err(HeaderFault::Empty);
         }
@@ -104,9 +133,8 @@ impl Header {
         if layout.crc != crc32fast::hash(&bytes[..CRC_AT]) {
             return Err(HeaderFault::Corrupt);
         }
-        if layout.format != FORMAT {
-            return Err(HeaderFault::Version { found: layout.format });
-        }
+        let form = [Form::Plain, Form::Packed].into_iter().find(|form| *form as u16 == layout.format);
+        let form = form.ok_or(HeaderFault::Version { found: layout.format })?;
         let stream = match layout.stream {
             1 => Stream::Frames,
             2 => Stream::Events,
@@ -115,7 +143,7 @@ impl Header {
         if !is_segment_len(layout.segment_len) || layout.first == 0 {
             return Err(HeaderFault::Field);
         }
-        Ok(Self {
+        let header = Self {
             stream,
             cluster: layout.cluster,
             segment_len: layout.segment_len,
@@ -124,7 +152,8 @@ impl Header {
                 seq: Seq(layout.first - 1),
                 chain: Chain(layout.before_chain),
             },
-        })
+        };
+        Ok((header, form))
     }
 }
 

@@ -5,9 +5,9 @@
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files;
-use crate::header::{HEADER_LEN, Header, Stream};
+use crate::header::{Form, HEADER_LEN, Header, Stream};
 use crate::landmarks::Landmark;
-use crate::segment::{message_len, padded_len};
+use crate::segment::{intact_message, message_len, padded_len, peek};
 use rustix::fs::{Advice, fadvise};
 use std::fs::File;
 use std::io::ErrorKind;
@@ -16,7 +16,30 @@ use std::path::{Path, PathBuf};
 use wire::{Frame, MAX_MESSAGE_LEN, Position, prelude};
 
 /// The maximum number of bytes read and returned at once.
-pub(crate) const PIECE_LEN: usize = 1 << 20;
+const PIECE_LEN: usize = 1 << 20;
+
+/// The buffers into which a [`SegmentCursor`] reads.
+#[derive(Debug)]
+pub(crate) struct Piece {
+    /// How many bytes the next read takes from the file.
+    read_len: usize,
+    stored: Vec<u8>,
+    /// The length of the records in `stored` that the last read has passed.
+    stored_len: usize,
+    /// Their messages, if they come from a packed segment.
+    unpacked: Vec<u8>,
+}
+
+impl Piece {
+    pub(crate) fn new() -> Self {
+        Self { read_len: PIECE_LEN, stored: vec![0; PIECE_LEN], stored_len: 0, unpacked: Vec::new() }
+    }
+
+    /// The messages of the last read, each padded with zeros to a multiple of eight bytes.
+    pub(crate) fn messages(&self) -> &[u8] {
+        if self.unpacked.is_empty() { &self.stored[..self.stored_len] } else { &self.unpacked }
+    }
+}
 
 /// Why a range of frames cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +76,7 @@ pub struct History {
     cursor: SegmentCursor,
     /// The sequence number of the last frame to read.
     upto: u64,
-    buffer: Vec<u8>,
+    piece: Piece,
 }
 
 impl History {
@@ -62,13 +85,13 @@ impl History {
     /// # Errors
     /// The log does not contain both positions with matching chain hashes, or cannot be read.
     pub fn open(dir: &Path, after: Position, upto: Position) -> Result<Self, HistoryError> {
-        let mut buffer = vec![0; PIECE_LEN];
-        locate(dir, upto, &mut buffer)?;
-        let cursor = locate(dir, after, &mut buffer)?;
+        let mut piece = Piece::new();
+        locate(dir, upto, &mut piece)?;
+        let cursor = locate(dir, after, &mut piece)?;
         if after.seq > upto.seq {
             return Err(HistoryError::Order { after, upto });
         }
-        Ok(Self { dir: dir.into(), cursor, upto: upto.seq.0, buffer })
+        Ok(Self { dir: dir.into(), cursor, upto: upto.seq.0, piece })
     }
 
     /// Number of records left to read.
@@ -77,16 +100,15 @@ impl History {
         self.upto + 1 - self.cursor.next
     }
 
-    /// The next complete records as they are stored: concatenated, each padded with zeros to a multiple of
+    /// The next messages, unpacked and concatenated, each padded with zeros to a multiple of
     /// eight bytes, at most 1 MiB. `None` after the last one.
     ///
     /// # Errors
     /// A file cannot be read, or does not hold the next record.
     pub fn next_piece(&mut self) -> Result<Option<&[u8]>, JournalError> {
         while self.left() > 0 {
-            let bytes = self.cursor.read(&mut self.buffer, self.upto)?;
-            if bytes > 0 {
-                return Ok(Some(&self.buffer[..bytes]));
+            if self.cursor.read(&mut self.piece, self.upto)? {
+                return Ok(Some(self.piece.messages()));
             }
             // This segment is exhausted, so another one must start at the next sequence number.
             let next = self.cursor.next;
@@ -107,7 +129,7 @@ impl History {
 /// # Errors
 /// The log does not contain the position, or cannot be read.
 pub fn holds(dir: &Path, position: Position) -> Result<(), HistoryError> {
-    locate(dir, position, &mut vec![0; PIECE_LEN]).map(|_| ())
+    locate(dir, position, &mut Piece::new()).map(|_| ())
 }
 
 /// An open segment.
@@ -116,6 +138,7 @@ pub(crate) struct SegmentFile {
     file: File,
     path: PathBuf,
     header: Header,
+    form: Form,
 }
 
 impl SegmentFile {
@@ -130,12 +153,12 @@ impl SegmentFile {
             };
             let mut bytes = [0; HEADER_LEN];
             file.read_exact_at(&mut bytes, 0).map_err(io_at("read", &path))?;
-            let header =
-                Header::of(&bytes).map_err(|fault| JournalError::Header { file: path.clone(), fault })?;
+            let (header, form) =
+                Header::decode(&bytes).map_err(|fault| JournalError::Header { file: path.clone(), fault })?;
             if header.stream != expected {
                 return Err(JournalError::OtherStream { file: path, found: header.stream, expected });
             }
-            return Ok(Some(Self { file, path, header }));
+            return Ok(Some(Self { file, path, header, form }));
         }
         Ok(None)
     }
@@ -177,9 +200,8 @@ impl SegmentCursor {
         let before = std::mem::replace(&mut self.offset, landmark.offset);
         let bytes = &mut [0; MAX_MESSAGE_LEN][..];
         let filled = self.fill(bytes)?;
-        let length = if filled < prelude::PRELUDE_LEN { 0 } else { message_len(bytes) };
-        let record = bytes[..filled].get(..length).and_then(|record| prelude::check(record).ok());
-        let is_there = record.is_some_and(|record| { record.number } == landmark.number);
+        let is_there = intact_message(&bytes[..filled], &mut Vec::new())
+            .is_some_and(|(number, _)| number == landmark.number);
         if is_there {
             self.next = landmark.number;
         } else {
@@ -218,45 +240,56 @@ impl SegmentCursor {
         self.segment.header.first()
     }
 
-    /// Reads complete records until record `upto`, the end of the segment or the end of the buffer. Returns
-    /// their total length in bytes.
-    pub(crate) fn read(&mut self, buffer: &mut [u8], upto: u64) -> Result<usize, JournalError> {
-        let filled = self.fill(buffer)?;
-        let mut end = 0;
-        while self.next <= upto {
-            let bytes = &buffer[end..filled];
+    /// Reads complete records until record `upto`, the end of the segment or the end of the piece. Returns
+    /// whether there were any.
+    pub(crate) fn read(&mut self, piece: &mut Piece, upto: u64) -> Result<bool, JournalError> {
+        self.advance(piece, upto, self.segment.form == Form::Packed)
+    }
+
+    /// Passes the records until record `upto` or the end of the segment.
+    pub(crate) fn skip(&mut self, piece: &mut Piece, upto: u64) -> Result<(), JournalError> {
+        while self.next <= upto && self.advance(piece, upto, false)? {}
+        Ok(())
+    }
+
+    fn advance(&mut self, piece: &mut Piece, upto: u64, unpacks: bool) -> Result<bool, JournalError> {
+        let filled = self.fill(&mut piece.stored[..piece.read_len])?;
+        let (mut end, mut buffer) = (0, Vec::new());
+        piece.unpacked.clear();
+        while self.next <= upto && piece.unpacked.len() + padded_len(MAX_MESSAGE_LEN) <= PIECE_LEN {
+            let bytes = &piece.stored[end..filled];
             let length = if bytes.len() < prelude::PRELUDE_LEN { 0 } else { message_len(bytes) };
             if length == 0 || padded_len(length) > bytes.len() {
                 break;
             }
-            if self.next > self.complete && prelude::check(&bytes[..length]).is_err() {
+            if self.next > self.complete && intact_message(bytes, &mut buffer).is_none() {
                 // The bad checksum may be due to a write in progress. If the record has been synced
                 // meanwhile, read it again: it is then either complete or really damaged.
                 self.complete = self.growing.as_deref().map_or(u64::MAX, synced);
                 if end == 0 && self.next <= self.complete {
-                    return self.read(buffer, upto);
+                    return self.advance(piece, upto, unpacks);
                 }
                 break;
             }
-            let fault = match prelude::peek(bytes) {
-                Ok(prelude) if { prelude.number } == self.next => {
-                    end += padded_len(length);
-                    self.next += 1;
-                    continue;
+            let checked = match peek(bytes) {
+                Ok(found) if found != self.next => Err(RecordFault::Number { expected: self.next, found }),
+                Ok(_) if unpacks => {
+                    packing::unpack(&bytes[..length], &mut piece.unpacked).map_err(RecordFault::from)
                 }
-                Ok(prelude) => RecordFault::Number { expected: self.next, found: prelude.number },
-                Err(fault) => fault.into(),
+                found => found.map(drop).map_err(RecordFault::from),
             };
-            return Err(JournalError::Damaged {
+            checked.map_err(|fault| JournalError::Damaged {
                 file: self.segment.path.clone(),
                 offset: self.offset + end as u64,
                 number: self.next,
                 fault,
                 why: "It was good when it was written",
-            });
+            })?;
+            piece.unpacked.resize(padded_len(piece.unpacked.len()), 0);
+            (end, self.next) = (end + padded_len(length), self.next + 1);
         }
-        self.offset += end as u64;
-        Ok(end)
+        (self.offset, piece.stored_len) = (self.offset + end as u64, end);
+        Ok(end > 0)
     }
 
     fn fill(&self, buffer: &mut [u8]) -> Result<usize, JournalError> {
@@ -274,7 +307,7 @@ fn synced(dir: &Path) -> u64 {
 }
 
 /// Finds `position` in the log and returns a cursor just after that frame.
-fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCursor, HistoryError> {
+fn locate(dir: &Path, position: Position, piece: &mut Piece) -> Result<SegmentCursor, HistoryError> {
     let not_held = |why: String| HistoryError::NotHeld { position, why };
     let (number, synced) = (position.seq.0, synced(dir));
     let firsts = files::firsts(dir)?;
@@ -305,10 +338,9 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
             false => not_held(format!("it ends, or has a gap, after {}", number - 1)),
         }
     };
-    while cursor.next < number {
-        if cursor.read(buffer, number - 1)? == 0 {
-            return Err(unreadable(&cursor, RecordFault::Hole));
-        }
+    cursor.skip(piece, number - 1)?;
+    if cursor.next < number {
+        return Err(unreadable(&cursor, RecordFault::Hole));
     }
     let message = &mut [0; MAX_MESSAGE_LEN][..];
     let filled = cursor.fill(message)?;
@@ -317,7 +349,7 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
         return Err(unreadable(&cursor, RecordFault::Hole));
     }
     let frame = message[..filled].get(..length).ok_or_else(|| unreadable(&cursor, RecordFault::Overrun))?;
-    match Frame::read(frame) {
+    match packing::message_of(frame, &mut piece.unpacked).and_then(Frame::read) {
         Ok(frame) if frame.position() == position => {}
         Ok(frame) => return Err(not_held(format!("it holds {}", frame.position()))),
         Err(fault) => return Err(unreadable(&cursor, fault.into())),
@@ -371,9 +403,8 @@ pub struct Tail {
     dir: PathBuf,
     stream: Stream,
     cursor: SegmentCursor,
-    buffer: Vec<u8>,
-    /// The size of the next read in bytes, adapted to how much new data is arriving.
-    read_len: usize,
+    /// Its read size adapts to how much new data is arriving.
+    piece: Piece,
 }
 
 impl Tail {
@@ -390,33 +421,32 @@ impl Tail {
         };
         let segment = SegmentFile::open(dir, *first, stream)?
             .ok_or(TailError::Gone { first: from.saturating_add(1) })?;
-        let (mut cursor, mut buffer) = (SegmentCursor::to_the_end(segment, dir), vec![0; PIECE_LEN]);
-        while cursor.next() < from {
-            if cursor.read(&mut buffer, from - 1)? == 0 {
-                return Err(TailError::Awaited { last: cursor.next() - 1 });
-            }
+        let (mut cursor, mut piece) = (SegmentCursor::to_the_end(segment, dir), Piece::new());
+        cursor.skip(&mut piece, from - 1)?;
+        if cursor.next() < from {
+            return Err(TailError::Awaited { last: cursor.next() - 1 });
         }
-        Ok(Self { dir: dir.into(), stream, cursor, buffer, read_len: PIECE_LEN })
+        Ok(Self { dir: dir.into(), stream, cursor, piece })
     }
 
-    /// The next complete records as they are stored: concatenated, each padded with zeros to a multiple of
+    /// The next messages, unpacked and concatenated, each padded with zeros to a multiple of
     /// eight bytes, at most 1 MiB. Empty if there are no new ones.
     ///
     /// # Errors
     /// A file cannot be read, or does not hold the next record.
     pub fn next_piece(&mut self) -> Result<&[u8], JournalError> {
         loop {
-            let read = self.cursor.read(&mut self.buffer[..self.read_len], u64::MAX)?;
-            if read < self.read_len / 2 {
+            let has_read = self.cursor.read(&mut self.piece, u64::MAX)?;
+            if self.piece.messages().len() < self.piece.read_len / 2 {
                 self.cursor.stop_reading_ahead();
             }
-            if read > 0 {
-                self.read_len = next_read_len(read, self.read_len);
-                return Ok(&self.buffer[..read]);
+            if has_read {
+                self.piece.read_len = next_read_len(self.piece.stored_len, self.piece.read_len);
+                return Ok(self.piece.messages());
             }
             let next = self.cursor.next();
             if self.cursor.may_grow() || self.cursor.first() == next {
-                self.read_len = SHORT_READ_LEN;
+                self.piece.read_len = SHORT_READ_LEN;
                 return Ok(&[]);
             }
             match SegmentFile::open(&self.dir, next, self.stream)? {

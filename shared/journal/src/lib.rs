@@ -1,5 +1,4 @@
-//! The write-ahead log. It stores messages exactly as they were sent, in preallocated, memory-mapped segment
-//! files.
+//! The write-ahead log. It stores messages in preallocated, memory-mapped segment files.
 //!
 //! There is one journal for the sequenced *frames*, which are the source of truth, and one for the committed
 //! *events* derived from them. `docs/internals/log.md` specifies the format. A record is *written* once it is
@@ -16,7 +15,8 @@
 //!
 //! Invariants:
 //!
-//! - A record's bytes on disk are identical to the message on the wire.
+//! - A record is a message exactly as it was sent, or its [packed form](packing). Readers get only the former,
+//!   and all checksums and hashes cover only the former.
 //! - A frame is appended only if it continues the hash chain, and an event only if it has the next sequence
 //!   number.
 //! - A segment is fully allocated before use, so a full disk cannot interrupt a write.

@@ -4,7 +4,7 @@
 use crate::confirm::confirm;
 use crate::error::{JournalError, io_at};
 use crate::files::{self, Lock, SpareSegment, segment_path, sync_dir};
-use crate::header::{HEADER_LEN, Header, Stream, is_segment_len};
+use crate::header::{Form, HEADER_LEN, Header, Stream, is_segment_len};
 use crate::map::SegmentMap;
 use crate::retention;
 use crate::scan::{Expected, Scanned, scan};
@@ -163,7 +163,14 @@ pub(crate) fn open(
         let map = if last { SegmentMap::write(&file) } else { SegmentMap::read(&file) };
         let map = map.map_err(io_at("map", &found.path))?;
         let (before, end) = (found.header.before, usize_of(found.end));
-        segments.push(MappedSegment { before, end, index: found.index, map, path: found.path });
+        segments.push(MappedSegment {
+            before,
+            end,
+            form: found.form,
+            index: found.index,
+            map,
+            path: found.path,
+        });
         active = Some((found.header.first(), Arc::new(file)));
     }
     let active = active.expect("a scan without an error has found at least one segment");
@@ -200,7 +207,7 @@ fn create(dir: &Path, options: &Options, before: Position) -> Result<(), Journal
     let spare = SpareSegment::prepare(dir, options.segment_len, 0)?;
     let header =
         Header { stream: options.stream, cluster: options.cluster, segment_len: options.segment_len, before };
-    let begun = begin_segment(dir, spare, &header).map_err(|(_, error)| error)?;
+    let begun = begin_segment(dir, spare, &header, Form::Plain).map_err(|(_, error)| error)?;
     begun.1.sync_all().map_err(io_at("sync", &begun.0.path))?;
     sync_dir(dir)
 }
@@ -240,15 +247,16 @@ pub(crate) fn begin_segment(
     dir: &Path,
     mut spare: SpareSegment,
     header: &Header,
+    form: Form,
 ) -> Result<(MappedSegment, Arc<File>), (Box<SpareSegment>, JournalError)> {
     assert_eq!(spare.segment_len, header.segment_len, "a spare is made for this journal");
-    spare.map.write_header(0, &header.to_bytes());
+    spare.map.write_header(0, &header.encode(form));
     let path = segment_path(dir, header.first());
     if let Err(source) = std::fs::rename(&spare.path, &path) {
         return Err((Box::new(spare), io_at("rename a prepared segment to", &path)(source)));
     }
     let SpareSegment { file, map, index, .. } = spare;
-    Ok((MappedSegment { before: header.before, end: HEADER_LEN, index, map, path }, file))
+    Ok((MappedSegment { before: header.before, end: HEADER_LEN, form, index, map, path }, file))
 }
 
 /// Removes everything after the last valid record and returns the number of segments deleted. It works

@@ -3,7 +3,7 @@
 use crate::error::JournalError;
 use crate::files;
 use crate::header::Stream;
-use crate::history::{PIECE_LEN, SegmentCursor, SegmentFile};
+use crate::history::{Piece, SegmentCursor, SegmentFile};
 use crate::landmarks::Landmarks;
 use crate::segment::padded_len;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,11 +51,11 @@ impl Landmarks {
     pub fn last_event(&self, dir: &Path) -> Result<Outbound, JournalError> {
         let Some(newest) = files::firsts(dir)?.pop_last() else { return Ok(Outbound(0)) };
         let Some(segment) = SegmentFile::open(dir, newest, Stream::Events)? else { return Ok(Outbound(0)) };
-        let (mut cursor, mut buffer) = (SegmentCursor::to_the_end(segment, dir), vec![0; PIECE_LEN]);
+        let mut cursor = SegmentCursor::to_the_end(segment, dir);
         if let Some(landmark) = self.of_segment(newest).first() {
             cursor.move_to(*landmark)?;
         }
-        while cursor.read(&mut buffer, u64::MAX)? > 0 {}
+        cursor.skip(&mut Piece::new(), u64::MAX)?;
         Ok(Outbound(cursor.next() - 1))
     }
 
@@ -71,7 +71,7 @@ impl Landmarks {
             .map(|reports| (reports.session, (reports.behind, reports.upto)))
             .collect();
         let mut found: Vec<Vec<u8>> = Vec::new();
-        let mut buffer = vec![0; PIECE_LEN];
+        let mut piece = Piece::new();
         for first in files::firsts(dir)?.into_iter().rev() {
             if missing.is_empty() {
                 break;
@@ -80,12 +80,12 @@ impl Landmarks {
             let (mut cursor, mut last) = (SegmentCursor::to_the_end(segment, dir), u64::MAX);
             for landmark in self.of_segment(first) {
                 if !missing.is_empty() && cursor.move_to(landmark)? {
-                    found.push(find_up_to(&mut cursor, last, &mut missing, &mut buffer)?);
+                    found.push(find_up_to(&mut cursor, last, &mut missing, &mut piece)?);
                     last = landmark.number - 1;
                 }
             }
             cursor.rewind();
-            found.push(find_up_to(&mut cursor, last, &mut missing, &mut buffer)?);
+            found.push(find_up_to(&mut cursor, last, &mut missing, &mut piece)?);
         }
         found.reverse();
         Ok(found.concat())
@@ -98,7 +98,7 @@ fn find_up_to(
     cursor: &mut SegmentCursor,
     last: u64,
     missing: &mut Missing,
-    buffer: &mut [u8],
+    piece: &mut Piece,
 ) -> Result<Vec<u8>, JournalError> {
     let mut found = Vec::new();
     let mut lowest: BTreeMap<SessionId, ReportSeq> = BTreeMap::new();
@@ -106,12 +106,8 @@ fn find_up_to(
     // them, the rest of the segment is skipped. Without this shortcut, a long resend, which fetches many
     // small ranges, would read all newer segments in full for each range.
     let mut passed = BTreeSet::new();
-    while passed.len() < missing.len() {
-        let read = cursor.read(buffer, last)?;
-        if read == 0 {
-            break;
-        }
-        let mut rest = &buffer[..read];
+    while passed.len() < missing.len() && cursor.read(piece, last)? {
+        let mut rest = piece.messages();
         while let Ok(prelude) = prelude::peek(rest) {
             let length = usize::from(prelude.length);
             let (session, report) = wire::event::addressee(rest);

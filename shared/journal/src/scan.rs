@@ -3,7 +3,7 @@
 
 use crate::error::{HeaderFault, JournalError, RecordFault};
 use crate::files;
-use crate::header::{Header, Stream};
+use crate::header::{Form, Header, Stream};
 use crate::retention;
 use crate::segment::{RecordCheck, RecordIndex, SegmentReader};
 use std::ops::ControlFlow;
@@ -83,6 +83,7 @@ pub struct Stop {
 pub(crate) struct ScannedSegment {
     pub(crate) path: PathBuf,
     pub(crate) header: Header,
+    pub(crate) form: Form,
     /// The offset just past the segment's last valid record.
     pub(crate) end: u64,
     pub(crate) index: RecordIndex,
@@ -320,7 +321,7 @@ fn walk(
         });
         break;
     }
-    so_far.found.push(ScannedSegment { path: file, header, end: reader.offset, index });
+    so_far.found.push(ScannedSegment { path: file, header, form: reader.form, end: reader.offset, index });
     Ok(flow)
 }
 

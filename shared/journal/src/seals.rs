@@ -19,8 +19,8 @@ const MAGIC: [u8; 8] = *b"LOCKSEAL";
 const SEAL_LEN: usize = 96;
 const CRC_AT: usize = SEAL_LEN - 8;
 /// Messages are hashed in pieces of exactly this many bytes: BLAKE3 uses vector instructions only for whole,
-/// aligned subtrees.
-const HASH_PIECE_LEN: usize = 64 << 10;
+/// aligned subtrees. This is the shortest piece that fills the widest vectors, so it delays an append least.
+const HASH_PIECE_LEN: usize = 16 << 10;
 
 /// A BLAKE3 hash, printed and parsed as 64 hexadecimal digits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -149,8 +149,6 @@ pub(crate) struct SegmentHashing {
     first: u64,
     last: Position,
     hasher: SegmentHasher,
-    /// Whether to skip verifying the records' checksums and hash chain.
-    is_trusted: bool,
 }
 
 impl SegmentHashing {
@@ -160,12 +158,7 @@ impl SegmentHashing {
             return Err(damaged(path, 0, first, RecordFault::EmptyHeader));
         };
         let last = reader.header.before;
-        Ok(Self { reader, first, last, hasher: SegmentHasher::default(), is_trusted: false })
-    }
-
-    /// Sets whether records are hashed without being verified again.
-    pub(crate) fn trusted(self, is_trusted: bool) -> Self {
-        Self { is_trusted, ..self }
+        Ok(Self { reader, first, last, hasher: SegmentHasher::default() })
     }
 
     /// The number of the segment's first record.
@@ -176,18 +169,10 @@ impl SegmentHashing {
     /// Verifies and hashes roughly `bytes` more bytes of records. Returns `None` until the segment is
     /// finished.
     pub(crate) fn hash_more(&mut self, bytes: u64) -> Result<Option<Hashed>, JournalError> {
-        let Self { reader, first, last, hasher, is_trusted } = self;
+        let Self { reader, first, last, hasher } = self;
         let until = reader.offset.saturating_add(bytes);
         while reader.offset < until {
             let offset = reader.offset;
-            if *is_trusted {
-                last.seq.0 = reader.skim(last.seq.0, until - offset, |message| hasher.add(message))?;
-                // `skim` is the fast path, which does not verify checksums. If it made no progress, it hit
-                // either the end of the records or damage. The full check below tells which.
-                if reader.offset > offset {
-                    continue;
-                }
-            }
             match reader.check_next(*last)? {
                 RecordCheck::Valid(position) => {
                     hasher.add(reader.message(offset)?);

@@ -2,13 +2,13 @@
 
 use crate::disk_reader::{ALIGNMENT, DiskReader};
 use crate::error::{HeaderFault, JournalError, RecordFault, io_at};
-use crate::header::{HEADER_LEN, Header, Stream};
+use crate::header::{Form, HEADER_LEN, Header, Stream};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use wire::{Event, Frame, MAX_MESSAGE_LEN, Position, Seq, prelude};
+use wire::{Event, Frame, FrameError, MAX_MESSAGE_LEN, Position, Seq, prelude};
 
 /// Alignment of records in bytes, so that the first eight bytes of each can be written in one store.
 pub(crate) const RECORD_ALIGNMENT: usize = 8;
@@ -27,7 +27,23 @@ pub(crate) fn message_len(bytes: &[u8]) -> usize {
     usize::from(u16::from_le_bytes([bytes[4], bytes[5]]))
 }
 
-/// Iterates over contiguous, already validated records, yielding each message without its padding.
+/// Returns the sequence number of the record with which `bytes` begin, packed or not. Only its length field is
+/// validated.
+///
+/// # Panics
+/// If there are fewer bytes than a prelude has.
+#[inline]
+pub(crate) fn peek(bytes: &[u8]) -> Result<u64, FrameError> {
+    // A packed record can be as long as a message with attachments.
+    let mut head =
+        *bytes.first_chunk::<{ prelude::PRELUDE_LEN }>().expect("the caller has checked the length");
+    if packing::is_packed(&head) {
+        head[std::mem::offset_of!(prelude::Prelude, version)] = prelude::ATTACHED_VERSION;
+    }
+    prelude::peek(&head).map(|prelude| prelude.number)
+}
+
+/// Iterates over contiguous, already validated records, yielding each as it is stored, without its padding.
 pub(crate) fn messages(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = (!records.is_empty()).then(|| message_len(records))?;
@@ -35,6 +51,15 @@ pub(crate) fn messages(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
         records = rest;
         Some(&record[..length])
     })
+}
+
+/// Returns the message of the record with which `bytes` begin, and its number, if its checksum is valid. A
+/// packed message is unpacked into `buffer`.
+pub(crate) fn intact_message<'a>(bytes: &'a [u8], buffer: &'a mut Vec<u8>) -> Option<(u64, &'a [u8])> {
+    let length =
+        Some(message_len(bytes.get(..prelude::PRELUDE_LEN)?)).filter(|len| *len <= MAX_MESSAGE_LEN)?;
+    let message = packing::message_of(bytes.get(..length)?, buffer).ok()?;
+    Some((prelude::check(message).ok()?.number, message))
 }
 
 /// Checks that `bytes` is one valid message that follows `previous`, and returns its position. For events,
@@ -77,8 +102,8 @@ pub(crate) fn check_event(previous: Position, event: &Event<'_>) -> Result<Posit
 
 /// The sparse index stores one offset per this many records.
 const RECORDS_PER_ENTRY: u64 = 16;
-/// The shortest possible record in bytes: a bare frame header, which is smaller than an event header.
-const MIN_RECORD_LEN: u64 = wire::frame::FRAME_HEADER_LEN as u64;
+/// A lower bound for the length of a record in bytes: a packed frame header, with its timestamp and chain hash.
+const MIN_RECORD_LEN: u64 = 40;
 
 /// A sparse index of the record offsets in one segment.
 #[derive(Debug)]
@@ -169,6 +194,7 @@ pub(crate) struct SegmentReader {
     file: File,
     pub(crate) path: PathBuf,
     pub(crate) header: Header,
+    pub(crate) form: Form,
     /// Offset of the next record.
     pub(crate) offset: u64,
     buffer: Vec<u8>,
@@ -177,6 +203,8 @@ pub(crate) struct SegmentReader {
     filled: usize,
     /// If set, reads bypass the page cache and go through this reader and its alignment buffer.
     disk: Option<(DiskReader, Vec<u8>)>,
+    /// The message of the last packed record that was verified.
+    unpacked: Vec<u8>,
 }
 
 /// What was found at the reader's offset.
@@ -208,8 +236,8 @@ impl SegmentReader {
         }
         file.read_exact_at(&mut bytes, 0).map_err(io_at("read", path))?;
         let fail = |fault| JournalError::Header { file: path.into(), fault };
-        let header = match Header::of(&bytes) {
-            Ok(header) => header,
+        let (header, form) = match Header::decode(&bytes) {
+            Ok(decoded) => decoded,
             Err(HeaderFault::Empty) => return Ok(None),
             Err(fault) => return Err(fail(fault)),
         };
@@ -223,11 +251,13 @@ impl SegmentReader {
             file,
             path: path.into(),
             header,
+            form,
             offset: HEADER_LEN as u64,
             buffer: vec![0; READ_BUFFER_LEN.min(usize::try_from(have).unwrap_or(READ_BUFFER_LEN))],
             buffer_offset: 0,
             filled: 0,
             disk: None,
+            unpacked: Vec::new(),
         }))
     }
 
@@ -236,7 +266,7 @@ impl SegmentReader {
         let disk = DiskReader::open(&self.path).map_err(io_at("open", &self.path))?;
         self.buffer.truncate(piece);
         self.disk = Some((disk, vec![0; self.buffer.len() + 2 * ALIGNMENT]));
-        if self.header.to_bytes() != self.read_window(0, HEADER_LEN)?[..HEADER_LEN] {
+        if self.header.encode(self.form) != self.read_window(0, HEADER_LEN)?[..HEADER_LEN] {
             return Err(JournalError::Header { file: self.path.clone(), fault: HeaderFault::Corrupt });
         }
         Ok(())
@@ -248,20 +278,21 @@ impl SegmentReader {
         if room < prelude::PRELUDE_LEN as u64 {
             return Ok(RecordCheck::End);
         }
-        let stream = self.header.stream;
-        let window = self.read_window(self.offset, MAX_MESSAGE_LEN)?;
+        let from = self.load(self.offset, MAX_MESSAGE_LEN)?;
+        let window = &self.buffer[from..self.filled];
         let length = message_len(window);
         if length == 0 {
             return Ok(RecordCheck::End);
         }
-        if let Err(fault) = prelude::peek(window) {
+        if let Err(fault) = peek(window) {
             return Ok(RecordCheck::Invalid(fault.into()));
         }
         let Some(record) = window.get(..padded_len(length)) else {
             return Ok(RecordCheck::Invalid(RecordFault::Overrun));
         };
-        let (message, padding) = record.split_at(length);
-        Ok(match check_record(stream, previous, message) {
+        let (stored, padding) = record.split_at(length);
+        let message = packing::message_of(stored, &mut self.unpacked).map_err(RecordFault::from);
+        Ok(match message.and_then(|message| check_record(self.header.stream, previous, message)) {
             Err(fault) => RecordCheck::Invalid(fault),
             Ok(_) if padding.iter().any(|byte| *byte != 0) => RecordCheck::Invalid(RecordFault::Padding),
             Ok(position) => {
@@ -271,39 +302,18 @@ impl SegmentReader {
         })
     }
 
-    /// Passes roughly `bytes` bytes of messages to `take`, starting after record `last`. Only lengths and
-    /// sequence numbers are checked, and anything unexpected ends the call. Returns the sequence number of
-    /// the last message passed.
-    pub(crate) fn skim(
-        &mut self,
-        mut last: u64,
-        bytes: u64,
-        mut take: impl FnMut(&[u8]),
-    ) -> Result<u64, JournalError> {
-        let window = self.read_window(self.offset, MAX_MESSAGE_LEN)?;
-        let mut at = 0;
-        while (at as u64) < bytes
-            && let Some(prelude) = prelude::peek(&window[at..]).ok().filter(|it| { it.number } == last + 1)
-            && let Some(record) = window.get(at..at + padded_len(prelude.length.into()))
-        {
-            take(&record[..prelude.length.into()]);
-            (at, last) = (at + record.len(), last + 1);
-        }
-        self.offset += at as u64;
-        Ok(last)
-    }
-
     /// Returns the message at `offset`, which must be the one that was just verified.
     pub(crate) fn message(&mut self, offset: u64) -> Result<&[u8], JournalError> {
-        let window = self.read_window(offset, MAX_MESSAGE_LEN)?;
-        Ok(&window[..message_len(window)])
+        let from = self.load(offset, MAX_MESSAGE_LEN)?;
+        let window = &self.buffer[from..self.filled];
+        Ok(if packing::is_packed(window) { &self.unpacked } else { &window[..message_len(window)] })
     }
 
     /// Scans the rest of the file for nonzero bytes and for intact messages numbered `number` or higher.
     pub(crate) fn scan_remainder(&mut self, number: u64) -> Result<Remainder, JournalError> {
         let len = self.header.segment_len;
         let mut remainder = Remainder { nonzero_end: self.offset, records: 0 };
-        let mut at = self.offset;
+        let (mut at, mut buffer) = (self.offset, Vec::new());
         while at < len {
             let window = self.read_window(at, ZERO_SCAN_LEN + MAX_MESSAGE_LEN)?;
             let stride = &window[..ZERO_SCAN_LEN.min(window.len())];
@@ -318,12 +328,10 @@ impl SegmentReader {
             // A record's first bytes may be zero, so round down to the record alignment.
             let here = nonzero - nonzero % RECORD_ALIGNMENT;
             let candidate = &window[here..];
-            let length = if candidate.len() < prelude::PRELUDE_LEN { 0 } else { message_len(candidate) };
-            let message = candidate.get(..length).and_then(|bytes| prelude::check(bytes).ok());
-            let step = match message {
-                Some(prelude) if { prelude.number } >= number => {
+            let step = match intact_message(candidate, &mut buffer) {
+                Some((found, _)) if found >= number => {
                     remainder.records += 1;
-                    padded_len(length)
+                    padded_len(message_len(candidate))
                 }
                 _ => RECORD_ALIGNMENT,
             };
@@ -360,6 +368,12 @@ impl SegmentReader {
 
     /// Reads at least `need` bytes from `at`, or all that are left.
     fn read_window(&mut self, at: u64, need: usize) -> Result<&[u8], JournalError> {
+        let from = self.load(at, need)?;
+        Ok(&self.buffer[from..self.filled])
+    }
+
+    /// Like [`Self::read_window`], but returns where the bytes begin in the buffer.
+    fn load(&mut self, at: u64, need: usize) -> Result<usize, JournalError> {
         let left = usize::try_from(self.header.segment_len - at).unwrap_or(usize::MAX);
         let need = need.min(left);
         if at < self.buffer_offset || at + need as u64 > self.buffer_offset + self.filled as u64 {
@@ -377,7 +391,6 @@ impl SegmentReader {
             read.map_err(io_at("read", &self.path))?;
             (self.buffer_offset, self.filled) = (at, fill);
         }
-        let from = usize::try_from(at - self.buffer_offset).expect("within the buffer");
-        Ok(&self.buffer[from..self.filled])
+        Ok(usize::try_from(at - self.buffer_offset).expect("within the buffer"))
     }
 }

@@ -12,7 +12,7 @@ use crate::history::{self, HistoryError};
 use crate::map::CachedPages;
 use crate::repair::{self, RecordSource, RepairError};
 use crate::retention;
-use crate::seals::{Seal, SealFile, SegmentHashing};
+use crate::seals::{Digest, Hashed, Seal, SealFile, SegmentHashing};
 use crate::watermark::Watermark;
 use crate::writer::MappedSegment;
 use std::collections::VecDeque;
@@ -72,13 +72,26 @@ struct State {
     renames: u64,
     renames_synced: u64,
     failure: Option<String>,
-    /// The (first, last) sequence numbers of the full segments awaiting a seal, oldest first.
-    unsealed: VecDeque<(u64, u64)>,
+    /// The full segments awaiting a seal, oldest first.
+    unsealed: VecDeque<FullSegment>,
     /// The full segments not yet evicted from the page cache, with their (first, last) sequence numbers,
     /// oldest first.
     cached: VecDeque<((u64, u64), CachedPages)>,
+    /// The first sequence number of the newest segment that was repaired. A repaired event may name another
+    /// engine as its publisher, so hashes from the time of writing are not used up to this segment.
+    repaired: u64,
     /// Whether a truncation is removing segments.
     is_truncating: bool,
+}
+
+/// A full segment that has no seal yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FullSegment {
+    /// The sequence numbers of its first and last record.
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    /// The hash of its messages, if this process has written them all, and has not changed any since.
+    pub(crate) hash: Option<Digest>,
 }
 
 /// The files and recovered state that [`crate::Journal::open`] passes to `Shared`.
@@ -100,8 +113,9 @@ pub(crate) struct DiskFiles {
 impl Shared {
     pub(crate) fn new(dir: PathBuf, segment_len: u64, disk_files: DiskFiles) -> Self {
         let DiskFiles { lock, watermark, seals, unsealed, archived, last, active } = disk_files;
-        let state =
-            State { unsynced: VecDeque::from([active]), unsealed: unsealed.into(), ..State::default() };
+        let unsealed =
+            unsealed.into_iter().map(|(first, last)| FullSegment { first, last, hash: None }).collect();
+        let state = State { unsynced: VecDeque::from([active]), unsealed, ..State::default() };
         Self {
             dir,
             segment_len,
@@ -161,20 +175,12 @@ impl Shared {
         }
     }
 
-    /// Records a segment rollover. The segment with records `first` to `last` has just filled up, and `file`
-    /// continues at record `next`.
-    pub(crate) fn segment_begun(
-        &self,
-        first: u64,
-        last: u64,
-        pages: CachedPages,
-        next: u64,
-        file: Arc<File>,
-    ) {
+    /// Records a segment rollover: `full` has just filled up, and `file` continues it.
+    pub(crate) fn segment_begun(&self, full: FullSegment, pages: CachedPages, file: Arc<File>) {
         let mut state = self.state();
-        state.unsynced.push_back((next, file));
-        state.cached.push_back(((first, last), pages));
-        state.unsealed.push_back((first, last));
+        state.unsynced.push_back((full.last + 1, file));
+        state.cached.push_back(((full.first, full.last), pages));
+        state.unsealed.push_back(full);
         state.renames += 1;
     }
 
@@ -198,7 +204,7 @@ impl Shared {
             let mut state = self.state();
             state.generation += 1;
             state.is_truncating = true;
-            state.unsealed.retain(|(_, last)| *last < number);
+            state.unsealed.retain(|full| full.last < number);
             state.cached.retain(|((_, last), _)| *last < number);
         }
         self.seals().cut(number)?;
@@ -379,7 +385,7 @@ impl Syncer {
     /// The first sequence number of the oldest full segment that has no seal yet.
     #[must_use]
     pub fn first_unsealed(&self) -> Option<u64> {
-        self.shared.state().unsealed.front().map(|(first, _)| *first)
+        self.shared.state().unsealed.front().map(|full| full.first)
     }
 
     /// The number of full segments without a seal.
@@ -403,9 +409,8 @@ impl Syncer {
         self.seal(bytes, false)
     }
 
-    /// Like [`Syncer::seal_in_part`], but does not verify the records again. Use it only for a segment that
-    /// this process has just filled, whose data still comes from memory. Otherwise the seal could cover a
-    /// record corrupted on disk, and would not match the segment after a repair.
+    /// Like [`Syncer::seal_in_part`], but does not read the segment again if the writer has hashed all its
+    /// messages. Damage on the disk is then not noticed before the segment is scrubbed.
     ///
     /// # Errors
     /// See [`Syncer::seal_once`].
@@ -416,28 +421,29 @@ impl Syncer {
     fn seal(&mut self, bytes: u64, is_fresh: bool) -> Result<Sealing, JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
-        let (generation, first, last) = {
+        let (generation, repaired, FullSegment { first, last, hash }) = {
             let state = shared.state();
             match state.unsealed.front() {
-                Some((first, last)) if *last < shared.synced() => (state.generation, *first, *last),
+                Some(full) if full.last < shared.synced() => (state.generation, state.repaired, *full),
                 _ => return Ok(Sealing::Done),
             }
         };
         let begun = self.hashing.take().filter(|(of, hashing)| (*of, hashing.first()) == (generation, first));
-        let hashing = match begun {
-            Some((_, hashing)) => Ok(hashing),
+        let hashed = match hash.filter(|_| is_fresh && first > repaired) {
+            Some(hash) => Ok(Some(Hashed { last, hash })),
             None => {
-                SegmentHashing::begin(&segment_path(&shared.dir, first), first).map(|it| it.trusted(is_fresh))
+                let begin = || SegmentHashing::begin(&segment_path(&shared.dir, first), first);
+                begun.map_or_else(begin, |(_, hashing)| Ok(hashing)).and_then(|mut hashing| {
+                    let hashed = hashing.hash_more(bytes)?;
+                    self.hashing = hashed.is_none().then_some((generation, hashing));
+                    Ok(hashed)
+                })
             }
         };
-        let hashed = hashing.and_then(|mut hashing| {
-            let hashed = hashing.hash_more(bytes)?;
-            self.hashing = hashed.is_none().then_some((generation, hashing));
-            Ok(hashed)
-        });
         let mut seals = shared.seals();
-        if shared.state().generation != generation {
-            // A truncation may have removed what was hashed, so the next call starts again.
+        let has_changed = |state: &State| (state.generation, state.repaired) != (generation, repaired);
+        if has_changed(&shared.state()) {
+            // A truncation or repair may have replaced what was hashed, so the next call starts again.
             return Ok(Sealing::Done);
         }
         let Some(hashed) = hashed? else { return Ok(Sealing::Begun) };
@@ -525,7 +531,11 @@ impl Syncer {
         if before.is_none() || truncations() != before {
             return Ok(None);
         }
-        Ok(planned?.map(|patch| patch.apply(&shared.dir)).transpose()?)
+        let Some(patch) = planned? else { return Ok(None) };
+        let mut state = shared.state();
+        state.repaired = state.repaired.max(first);
+        drop(state);
+        Ok(Some(patch.apply(&shared.dir)?))
     }
 
     /// Checks that the journal's directory and active segment are still at their paths. If an operator has

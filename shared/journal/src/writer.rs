@@ -7,18 +7,21 @@
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files::{open_to_write, sync_dir};
-use crate::header::{HEADER_LEN, Header, Stream};
+use crate::header::{Form, HEADER_LEN, Header, Stream};
 use crate::landmarks::{Landmark, Landmarks};
 use crate::map::SegmentMap;
 use crate::opening::{self, Opened, Options, Progress, begin_segment};
+use crate::seals::SegmentHasher;
 use crate::segment::{
     RecordIndex, check_event, check_frame, check_record, message_len, messages, padded_len,
 };
-use crate::sync::{Shared, Syncer};
+use crate::sync::{FullSegment, Shared, Syncer};
+use elsa::sync::FrozenMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use wire::frame::FrameHeader;
 use wire::{Event, Frame, FrameError, Position};
 
 /// An append-only journal of frames or events. Its single writer may also read from it, while another thread
@@ -37,6 +40,12 @@ pub struct Journal {
     staged: Vec<u8>,
     /// The number of records in `staged`.
     staged_count: u64,
+    /// The form of new segments.
+    form: Form,
+    /// The hash of the active segment so far. `None` if this process has not appended all its records.
+    hasher: Option<SegmentHasher>,
+    /// The packed messages that were read since the last write, unpacked, by sequence number.
+    unpacked: FrozenMap<u64, Vec<u8>>,
     landmarks: Landmarks,
     stats: Stats,
 }
@@ -51,6 +60,7 @@ pub(crate) struct MappedSegment {
     pub(crate) before: Position,
     /// The offset just past the last written record.
     pub(crate) end: usize,
+    pub(crate) form: Form,
     pub(crate) index: RecordIndex,
     pub(crate) map: SegmentMap,
     pub(crate) path: PathBuf,
@@ -61,7 +71,7 @@ pub(crate) struct MappedSegment {
 pub struct Stats {
     /// Appended messages.
     pub records: u64,
-    /// Length of the appended messages, padding included, in bytes.
+    /// Length of the appended records, padding included, in bytes.
     pub bytes: u64,
     /// The number of rollovers to a new segment.
     pub segments_begun: u64,
@@ -80,7 +90,8 @@ impl MappedSegment {
         self.before.seq.0 + self.index.count()
     }
 
-    fn message(&self, offset: usize) -> &[u8] {
+    /// The record at `offset` as it is stored, without its padding.
+    fn record(&self, offset: usize) -> &[u8] {
         let bytes = &self.map.bytes()[offset..self.end];
         &bytes[..message_len(bytes)]
     }
@@ -96,21 +107,32 @@ impl Journal {
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(Self, Opened), JournalError> {
         let (parts, opened) = opening::open(dir, options, progress)?;
+        let active = parts.segments.last().expect("there is always one");
+        let (form, hasher) = (active.form, (active.index.count() == 0).then(SegmentHasher::default));
         let journal = Self {
             shared: Arc::new(parts.shared),
             stream: options.stream,
             cluster: options.cluster,
             segments: parts.segments,
             last: parts.last,
-            staged: Vec::with_capacity(MAX_STAGED_BYTES + wire::MAX_MESSAGE_LEN.next_multiple_of(8)),
+            staged: Vec::with_capacity(MAX_STAGED_BYTES + 2 * wire::MAX_MESSAGE_LEN),
             staged_count: 0,
+            form,
+            hasher,
+            unpacked: FrozenMap::new(),
             landmarks: Landmarks::default(),
             stats: Stats::default(),
         };
         Ok((journal, opened))
     }
 
-    /// Appends one message exactly as it was sent. It must be intact and have the next sequence number; a
+    /// Stores messages in their packed form from the next segment on, also after the journal is opened again.
+    /// Releases before 0.5.0 cannot read such a segment.
+    pub fn start_packing(&mut self) {
+        self.form = Form::Packed;
+    }
+
+    /// Appends one message. It must be intact and have the next sequence number; a
     /// frame must also continue the hash chain. On return the message is *written*, and [`Journal::synced`]
     /// tells when it is *synced*. On error, the message is not written.
     ///
@@ -156,18 +178,23 @@ impl Journal {
     fn stage(&mut self, message: &[u8], checked: Result<Position, RecordFault>) -> Result<(), JournalError> {
         self.shared.healthy()?;
         let position = checked.map_err(|fault| JournalError::Refused { number: self.next(), fault })?;
-        let need = padded_len(message.len());
-        if self.active().end + self.staged.len() + need > self.active().map.bytes().len() {
-            if HEADER_LEN + need > self.active().map.bytes().len() {
+        let mut at = self.staged.len();
+        self.active().form.add_record(message, &mut self.staged);
+        if self.active().end + self.staged.len() > self.active().map.bytes().len() {
+            self.staged.truncate(at);
+            if HEADER_LEN + padded_len(message.len()) > self.active().map.bytes().len() {
                 return Err(JournalError::Refused { number: self.next(), fault: RecordFault::Overrun });
             }
             self.write_staged();
             self.begin_next_segment()?;
+            self.active().form.add_record(message, &mut self.staged);
+            at = 0;
         }
-        let (active, at) = (self.segments.last_mut().expect("there is always one"), self.staged.len());
+        let active = self.segments.last_mut().expect("there is always one");
         active.index.push((active.end + at) as u64);
-        self.staged.extend_from_slice(message);
-        self.staged.resize(at + need, 0);
+        if let Some(hasher) = &mut self.hasher {
+            hasher.add(message);
+        }
         (self.last, self.staged_count) = (position, self.staged_count + 1);
         if self.staged.len() >= MAX_STAGED_BYTES {
             self.write_staged();
@@ -177,6 +204,9 @@ impl Journal {
 
     /// Writes the staged messages.
     pub fn write_staged(&mut self) {
+        if !self.unpacked.as_mut().is_empty() {
+            self.unpacked = FrozenMap::new();
+        }
         let Some(mean_len) = (self.staged.len() as u64).checked_div(self.staged_count) else { return };
         let active = self.segments.last_mut().expect("there is always one");
         let unsynced = self.last.seq.0.saturating_sub(self.shared.synced()) * mean_len;
@@ -196,10 +226,26 @@ impl Journal {
         self.last.seq.0 - self.staged_count
     }
 
-    /// Returns the message with this sequence number without copying it, or `None` if it is archived or not
-    /// yet appended.
+    /// Returns the message with this sequence number, or `None` if it is archived or not yet appended. A packed
+    /// message is unpacked into memory that the next [`Journal::write_staged`] frees.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&[u8]> {
+        self.record(number).map(|record| self.message_of(number, record))
+    }
+
+    /// Unpacks a record if necessary. A damaged one is returned as it is, and so fails the caller's checks.
+    fn message_of<'a>(&'a self, number: u64, record: &'a [u8]) -> &'a [u8] {
+        if !packing::is_packed(record) {
+            return record;
+        }
+        self.unpacked.get(&number).unwrap_or_else(|| {
+            let mut message = Vec::new();
+            packing::unpack(record, &mut message).map_or(record, |()| self.unpacked.insert(number, message))
+        })
+    }
+
+    /// The record with this sequence number as it is stored.
+    fn record(&self, number: u64) -> Option<&[u8]> {
         if number > self.last.seq.0 {
             return None;
         }
@@ -211,7 +257,7 @@ impl Journal {
             return None;
         }
         let offset = segment.index.offset(segment.map.bytes(), number - segment.first())?;
-        Some(segment.message(offset))
+        Some(segment.record(offset))
     }
 
     /// Iterates over the written messages from `number` on, or from the first unarchived one if that is
@@ -220,12 +266,12 @@ impl Journal {
     pub fn iter_from(&self, number: u64) -> Records<'_> {
         let number = number.max(self.first());
         if number > self.written() {
-            return Records { segments: &[], offset: HEADER_LEN };
+            return Records { journal: self, number, segments: &[], offset: HEADER_LEN };
         }
         let segments = &self.segments[self.segments_up_to(number) - 1..];
         let segment = &segments[0];
         let offset = segment.index.offset(segment.map.bytes(), number - segment.first());
-        Records { segments, offset: offset.expect("the number is held") }
+        Records { journal: self, number, segments, offset: offset.expect("the number is held") }
     }
 
     /// The sequence number of the first unarchived record, or [`Journal::next`] if the journal is empty. It
@@ -258,9 +304,14 @@ impl Journal {
         if number == before.seq.0 {
             return Some(before);
         }
-        let message = self.get(number)?;
+        let record = self.record(number)?;
         Some(match self.stream {
-            Stream::Frames => wire::Frame::read_verified(message).expect("verified on its way in").position(),
+            Stream::Frames => {
+                let head = packing::head(record);
+                let (FrameHeader { epoch, sequence, chain, .. }, _) =
+                    zerocopy::FromBytes::read_from_prefix(&head).ok()?;
+                Position { epoch, seq: sequence, chain }
+            }
             Stream::Events => Position { seq: wire::Seq(number), ..Position::GENESIS },
         })
     }
@@ -359,6 +410,7 @@ impl Journal {
     fn truncate_to(&mut self, position: Position) -> Result<(), JournalError> {
         let number = position.seq.0;
         self.landmarks.clear();
+        (self.hasher, self.unpacked) = (None, FrozenMap::new());
         self.release_archived();
         self.shared.begin_truncation(number).map_err(io_at("lower the watermark in", &self.shared.dir))?;
         let kept = self.segments_up_to(number).max(1);
@@ -409,14 +461,16 @@ impl Journal {
             before: self.last,
         };
         self.release_archived();
-        let (segment, file) = begin_segment(&self.shared.dir, spare, &header).map_err(|(spare, error)| {
-            self.shared.put_spare(*spare);
-            error
-        })?;
+        let (segment, file) =
+            begin_segment(&self.shared.dir, spare, &header, self.form).map_err(|(spare, error)| {
+                self.shared.put_spare(*spare);
+                error
+            })?;
         let ended = self.segments.pop().expect("there is always one");
-        let (first, last) = (ended.first(), ended.last());
+        let hash = self.hasher.replace(SegmentHasher::default()).map(SegmentHasher::finish);
+        let full = FullSegment { first: ended.first(), last: ended.last(), hash };
         let (map, pages) = ended.map.finish();
-        self.shared.segment_begun(first, last, pages, segment.first(), file);
+        self.shared.segment_begun(full, pages, file);
         self.segments.extend([MappedSegment { map, ..ended }, segment]);
         self.stats.segments_begun += 1;
         Ok(())
@@ -446,9 +500,12 @@ impl Journal {
     }
 }
 
-/// Iterator over the messages of a journal, read in place.
+/// Iterator over the messages of a journal. See [`Journal::get`] for the memory that packed ones take.
 #[derive(Clone, Debug)]
 pub struct Records<'a> {
+    journal: &'a Journal,
+    /// The sequence number of the next message.
+    number: u64,
     segments: &'a [MappedSegment],
     offset: usize,
 }
@@ -460,9 +517,9 @@ impl<'a> Iterator for Records<'a> {
         loop {
             let (segment, later) = self.segments.split_first()?;
             if self.offset < segment.end {
-                let message = segment.message(self.offset);
-                self.offset += padded_len(message.len());
-                return Some(message);
+                let record = segment.record(self.offset);
+                (self.offset, self.number) = (self.offset + padded_len(record.len()), self.number + 1);
+                return Some(self.journal.message_of(self.number - 1, record));
             }
             (self.segments, self.offset) = (later, HEADER_LEN);
         }

@@ -205,6 +205,8 @@ pub enum AttachmentKind {
     KeepPhases = 0xC6,
     /// [`ConfirmedReport`].
     ConfirmedReport = 0xC7,
+    /// [`EndOfSlice`].
+    EndOfSlice = 0xC8,
 }
 
 /// An attachment with a fixed layout.

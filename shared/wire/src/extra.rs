@@ -80,6 +80,13 @@ bodies! {
         session: SessionId,
     }
 
+    /// Asks for the next slice of the pending mass cancels. Every gateway sends it when it has handled a slice,
+    /// and only the first has an effect. Since rules version 9.
+    0x39 NextSlice for "exchange" {
+        /// The command that produced the previous slice.
+        after: crate::Seq,
+    }
+
     /// Rewinds log time to the current time after a faulty clock pushed it into the future. This is the only
     /// frame whose timestamp may precede the previous frame's. Produces no event.
     0x59 ResetTime {
@@ -327,6 +334,8 @@ impl<'a> AnyCommand<'a> {
             Self::Base(command) => command.kind().since(),
             #[cfg(feature = "exchange")]
             Self::Extra(ExtraCommand::RecallIds(_)) => Rules(7),
+            #[cfg(feature = "exchange")]
+            Self::Extra(ExtraCommand::NextSlice(_)) => Rules(9),
             Self::Extra(ExtraCommand::AuditNote(note))
                 if note.request as u8 >= crate::operators::ClusterRequest::SetOperator as u8 =>
             {
@@ -383,7 +392,10 @@ impl<'a> AnyCommand<'a> {
             ) => Some(*act),
             #[cfg(feature = "exchange")]
             Self::Extra(
-                ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) | ExtraCommand::RecallIds(_),
+                ExtraCommand::LedgerBatch(_)
+                | ExtraCommand::MassQuote(_)
+                | ExtraCommand::RecallIds(_)
+                | ExtraCommand::NextSlice(_),
             ) => None,
         }
     }

@@ -233,4 +233,8 @@ behaviours! {
     /// When a session's FIX sequence numbers are reset, the reports that its client has not confirmed are
     /// delivered again.
     repeats_unconfirmed_reports since 9;
+    /// A large mass cancel makes its orders unable to trade at once, and reports them in slices.
+    cancels_in_slices since 9;
+    /// Datagrams and journals leave out the zeros of messages. Earlier releases cannot read that form.
+    packs_messages since 9;
 }

@@ -4,7 +4,7 @@ use super::agreement::Digest;
 use super::config::RaftLogConfig;
 use super::connection::{Connection, Hello, PROTOCOL, Refusal, Reply, Request, encode_frame};
 use super::lineage::{Lineage, OwnLineage, PeerLog};
-use super::rejoin::Standing;
+use super::rejoin::RaftState;
 use super::types::Types;
 use openraft::EmptyNode;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Timeout, Unreachable};
@@ -159,9 +159,9 @@ impl Client {
 
     /// Asks for the peer's Raft vote and the end of its log. A peer of an older release does not know this
     /// request, so it is sent a harmless vote request instead, whose response contains both.
-    pub(super) async fn standing(&mut self) -> Option<Standing> {
-        match timeout(self.peers.limit, self.exchange(&Request::Standing)).await.ok()? {
-            Ok(Reply::Standing(standing)) => return Some(standing),
+    pub(super) async fn standing(&mut self) -> Option<RaftState> {
+        match timeout(self.peers.limit, self.exchange(&Request::RaftState)).await.ok()? {
+            Ok(Reply::RaftState(standing)) => return Some(standing),
             Err(CallError::Io(_)) => {}
             _ => return None,
         }
@@ -169,9 +169,9 @@ impl Client {
         // request. Its response does not include a lineage, but ours can be assumed: the new connection
         // declares it, and a peer with a different lineage would refuse the request.
         let lineage = self.peers.lineage.get();
-        match self.ask(&Request::Vote(Standing::probe())).await? {
+        match self.ask(&Request::Vote(RaftState::probe())).await? {
             Reply::Vote(Ok(VoteResponse { vote, last_log_id: last, .. })) => {
-                Some(Standing { lineage, vote, last, ..Standing::default() })
+                Some(RaftState { lineage, vote, last, ..RaftState::default() })
             }
             _ => None,
         }

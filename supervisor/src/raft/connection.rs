@@ -4,7 +4,7 @@
 
 use super::agreement::Digest;
 use super::lineage::{Lineage, PeerLog};
-use super::rejoin::Standing;
+use super::rejoin::RaftState;
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Types;
 use cluster::control::{MAX_CONTROL_LEN, decode_within, encode_within};
@@ -82,7 +82,7 @@ pub(super) enum Request {
     /// Asks for the receiver's Raft vote and the end of its log. A supervisor with a newly created store
     /// sends this, to learn what it may have lost before it votes. Releases up to 0.3 do not know this
     /// request, and close the connection.
-    Standing,
+    RaftState,
     /// Asks the peer for a hash of its first N applied records, to detect logs that have diverged. Releases up
     /// to 0.3 do not know this request, and close the connection.
     Digest(usize),
@@ -105,7 +105,7 @@ pub(super) enum Reply {
     IsEmpty(bool),
     Lineage(PeerLog),
     TakeLead(bool),
-    Standing(Standing),
+    RaftState(RaftState),
     Digest(Digest),
     Fenced(bool),
 }

@@ -25,7 +25,7 @@ pub(super) async fn is_empty(raft: &Raft) -> bool {
 /// A majority is not enough: supervisors newly added to a running cluster could form one, and would start a
 /// second log. After a restore a majority does suffice, because the new log then has a unique id (its
 /// lineage), and supervisors reject peers whose log has another.
-pub(super) async fn found(raft: Raft, peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
+pub(super) async fn bootstrap(raft: Raft, peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
     let others = peers.ids().filter(|id| *id != peers.node);
     let mut others: Vec<_> = others.map(|id| Client::new(Arc::clone(&peers), id)).collect();
     let mut has_logged = false;

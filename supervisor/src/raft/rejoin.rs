@@ -71,7 +71,7 @@ impl Stage {
 /// A supervisor's Raft state, as it reports it to a peer that has a newly created store and is finding out
 /// what it may have lost.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Standing {
+pub(super) struct RaftState {
     pub(super) lineage: Option<Lineage>,
     pub(super) vote: Vote,
     pub(super) last: Option<LogId>,
@@ -80,7 +80,7 @@ pub(super) struct Standing {
     pub(super) has_joined: bool,
 }
 
-impl Standing {
+impl RaftState {
     /// A vote request in term 0, used only as a query. It changes nothing at the receiver, but the response
     /// contains the receiver's current vote and the end of its log.
     pub(super) fn probe() -> VoteRequest<u64> {
@@ -107,11 +107,11 @@ impl Standing {
 /// The Raft state that each supervisor, including this one, reported in one round of queries.
 struct Survey {
     configured: BTreeSet<u64>,
-    responses: BTreeMap<u64, Standing>,
+    responses: BTreeMap<u64, RaftState>,
 }
 
 impl Survey {
-    fn best(&self) -> Option<&Standing> {
+    fn best(&self) -> Option<&RaftState> {
         self.responses.values().max_by_key(|standing| standing.last)
     }
 
@@ -239,8 +239,8 @@ impl Rejoin {
         for (id, client) in clients {
             responses.extend(client.standing().await.map(|standing| (*id, standing)));
         }
-        let own = Standing::own(&self.raft, &self.peers, &self.view).await?;
-        responses.retain(|_, theirs: &mut Standing| theirs.lineage == own.lineage);
+        let own = RaftState::own(&self.raft, &self.peers, &self.view).await?;
+        responses.retain(|_, theirs: &mut RaftState| theirs.lineage == own.lineage);
         responses.insert(self.peers.node, own);
         Some(Survey { configured: self.peers.ids().collect(), responses })
     }
@@ -305,8 +305,8 @@ mod tests {
 
     /// A survey by supervisor 1 among `count` voters, whose latest leader is supervisor 2.
     fn is_conclusive(count: u64, joined: &[u64], new: &[u64]) -> bool {
-        let old = Standing { vote: Vote::new(3, 2), has_joined: true, ..Standing::default() };
-        let new = new.iter().chain(&[1]).map(|id| (*id, Standing::default()));
+        let old = RaftState { vote: Vote::new(3, 2), has_joined: true, ..RaftState::default() };
+        let new = new.iter().chain(&[1]).map(|id| (*id, RaftState::default()));
         let responses = joined.iter().map(|id| (*id, old.clone())).chain(new).collect();
         Survey { configured: (1..=count).collect(), responses }.is_conclusive()
     }

@@ -94,7 +94,7 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
     };
     tokio::spawn(rejoin.run(config.timing));
     tokio::spawn(agreement::compare(Arc::clone(&peers), Arc::clone(&view), config.timing));
-    tokio::spawn(membership::found(raft.clone(), Arc::clone(&peers), Arc::clone(&view), config.timing));
+    tokio::spawn(membership::bootstrap(raft.clone(), Arc::clone(&peers), Arc::clone(&view), config.timing));
     tokio::spawn(membership::change_voters(
         raft.clone(),
         Arc::clone(&peers),

@@ -5,7 +5,7 @@ use super::connection::{Connection, Hello, Refusal, Reply, Request};
 use super::leadership::LeadershipView;
 use super::lineage::{Lineage, PeerLog};
 use super::membership::is_empty;
-use super::rejoin::{Stage, Standing};
+use super::rejoin::{RaftState, Stage};
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Raft;
 use cluster::Hearing;
@@ -88,7 +88,7 @@ impl Server {
             }
             let is_inquiry = matches!(
                 request,
-                Request::IsEmpty | Request::Lineage(_) | Request::Standing | Request::Fence(_)
+                Request::IsEmpty | Request::Lineage(_) | Request::RaftState | Request::Fence(_)
             );
             if !is_inquiry && !self.admits(lineage).await? {
                 self.reject(from, &Refusal::Lineage);
@@ -163,13 +163,15 @@ impl Server {
                 Reply::TakeLead(can_win && !self.view.is_beside_sequencer() && self.take_lead().await)
             }
             Request::Fence(lineage) => Reply::Fenced(self.peers.lineage.advance_to(lineage)),
-            Request::Standing => Reply::Standing(Standing::own(&self.raft, &self.peers, &self.view).await?),
+            Request::RaftState => {
+                Reply::RaftState(RaftState::own(&self.raft, &self.peers, &self.view).await?)
+            }
             Request::Digest(count) => Reply::Digest(self.view.agreement().digest(count)),
             Request::Vote(request) if self.view.stage.borrow().may_vote_for(request.last_log_id) => {
                 Reply::Vote(self.raft.vote(request).await)
             }
             Request::Vote(_) => {
-                let response = self.raft.vote(Standing::probe()).await;
+                let response = self.raft.vote(RaftState::probe()).await;
                 Reply::Vote(response.map(|response| VoteResponse { vote_granted: false, ..response }))
             }
             Request::Install(request) => Reply::Install(match beyond_limit(&request) {

@@ -11,7 +11,10 @@ use wire::{Chain, Epoch, FrameError, MAX_MESSAGE_LEN, Position, Seq, prelude};
 
 const HEADER_LEN: usize = 64;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";
-const FORMAT: u16 = 1;
+/// The versions of a segment. In version 2, messages may be packed.
+const FORMATS: [u16; 2] = [1, 2];
+/// Set in the version of a packed message.
+const PACKED: u8 = 0x80;
 const MIN_SEGMENT_LEN: u64 = 4096;
 const MAX_SEGMENT_LEN: u64 = 1 << 31;
 const WATERMARK: &str = "SYNCED";
@@ -86,6 +89,9 @@ pub enum Fault {
     /// Padding that is not zero.
     #[error("padding that is not zero")]
     Padding,
+    /// A packed message whose parts contradict each other.
+    #[error("a packed message that cannot be unpacked")]
+    Packing,
     /// A segment without a header.
     #[error("no header")]
     NoHeader,
@@ -140,6 +146,21 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
 
 fn length_of(bytes: &[u8]) -> usize {
     usize::from(u16::from_le_bytes([bytes[4], bytes[5]]))
+}
+
+/// Restores the zeros of a packed message.
+fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
+    let (prelude, rest) = packed.split_at_checked(prelude::PRELUDE_LEN)?;
+    let (length, rest) = rest.split_first_chunk::<2>()?;
+    let body_len = usize::from(u16::from_le_bytes(*length)).checked_sub(prelude::PRELUDE_LEN)?;
+    let (bitmap, values) = rest.split_at_checked(body_len.div_ceil(8))?;
+    let (mut message, mut values) = (prelude.to_vec(), values.iter());
+    message[4..6].copy_from_slice(length);
+    message[7] &= !PACKED;
+    for at in 0..body_len {
+        message.push(if bitmap[at / 8] >> (at % 8) & 1 == 1 { *values.next()? } else { 0 });
+    }
+    (values.next().is_none() && message.len() <= MAX_MESSAGE_LEN).then_some(message)
 }
 
 /// The segments of a directory with their first record numbers.
@@ -273,7 +294,7 @@ impl JournalReader {
         if u32_at(&header, HEADER_LEN - 4) != crc32fast::hash(&header[..HEADER_LEN - 4]) {
             return Err(refused("its header does not match its checksum"));
         }
-        if u16::from_le_bytes([header[8], header[9]]) != FORMAT {
+        if !FORMATS.contains(&u16::from_le_bytes([header[8], header[9]])) {
             return Err(refused("its format has another version than docs/internals/log.md"));
         }
         if header[10] != self.stream as u8 {
@@ -327,7 +348,7 @@ impl JournalReader {
         }
         let (head, tail) = self.message.split_at_mut(ALIGN);
         open.file.read_exact(head).map_err(io_at(path))?;
-        let length = length_of(head);
+        let mut length = length_of(head);
         if length == 0 {
             let zero =
                 head.iter().all(|byte| *byte == 0) && rest_is_zero(&mut open.file).map_err(io_at(path))?;
@@ -344,11 +365,19 @@ impl JournalReader {
             return Ok(ReadStep::Bad(Fault::Overrun));
         }
         open.file.read_exact(&mut tail[..padded - ALIGN]).map_err(io_at(path))?;
+        let has_bad_padding = self.message[length..padded].iter().any(|byte| *byte != 0);
+        if self.message[7] & PACKED != 0 {
+            let Some(message) = unpack(&self.message[..length]) else {
+                return Ok(ReadStep::Bad(Fault::Packing));
+            };
+            length = message.len();
+            self.message[..length].copy_from_slice(&message);
+        }
         let number = match prelude::check(&self.message[..length]) {
             Ok(prelude) => prelude.number,
             Err(error) => return Ok(ReadStep::Bad(error.into())),
         };
-        if self.message[length..padded].iter().any(|byte| *byte != 0) {
+        if has_bad_padding {
             return Ok(ReadStep::Bad(Fault::Padding));
         }
         open.offset += padded as u64;
@@ -370,7 +399,10 @@ impl JournalReader {
         let good = |at: usize| {
             let bytes = &rest[at..];
             let message = (bytes.len() >= prelude::PRELUDE_LEN).then(|| bytes.get(..length_of(bytes)));
-            message.flatten().and_then(|bytes| prelude::check(bytes).ok()).is_some_and(|p| p.number > number)
+            let is_later = |message: &[u8]| prelude::check(message).is_ok_and(|p| p.number > number);
+            message
+                .flatten()
+                .is_some_and(|bytes| is_later(bytes) || unpack(bytes).is_some_and(|it| is_later(&it)))
         };
         let why = if self.watermark.is_some_and(|synced| number <= synced) {
             "The disk had confirmed this number"

@@ -10,7 +10,7 @@ use wire::{Incarnation, Nanos};
 
 /// A summary of false takeovers (in which the replaced engine was still alive) is logged once none has
 /// occurred for this long.
-const QUIET_TIME: Nanos = Nanos(10 * Nanos::SECOND.0);
+const SUMMARY_DELAY: Nanos = Nanos(10 * Nanos::SECOND.0);
 /// If false takeovers keep occurring, a summary is logged this long after the first unreported one.
 const MAX_SUMMARY_TIME: Nanos = Nanos(60 * Nanos::SECOND.0);
 
@@ -44,7 +44,7 @@ impl FalseTakeovers {
             (self.known, self.last) = (known, now);
         }
         let count = self.known - self.reported;
-        let due = now.since(self.last) >= QUIET_TIME || now.since(self.first) >= MAX_SUMMARY_TIME;
+        let due = now.since(self.last) >= SUMMARY_DELAY || now.since(self.first) >= MAX_SUMMARY_TIME;
         if count == 0 || !due {
             return None;
         }
@@ -77,7 +77,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
         if !self.failover.is_ready() && !self.quarantine.is_blocked(known) && now >= self.progress_at {
             if self.progress_at != Nanos(0) {
-                let rate = applied.seq.0.saturating_sub(self.applied_before.0);
+                let rate = applied.seq.0.saturating_sub(self.executed_at_last_progress.0);
                 let left = known.0.saturating_sub(applied.seq.0);
                 let seconds = left.checked_div(rate).map_or("?".to_owned(), |seconds| seconds.to_string());
                 tracing::info!(
@@ -88,7 +88,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
                     "executing the log"
                 );
             }
-            self.applied_before = applied.seq;
+            self.executed_at_last_progress = applied.seq;
             self.progress_at = now.saturating_add(PROGRESS_INTERVAL);
         }
     }
@@ -163,7 +163,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         let epoch = self.gate.epoch();
         // When shutting down, or when hot but starved of CPU time, report not ready so that the supervisors
         // replace this engine.
-        let gives_way = self.leaving_since.is_some() || self.failover.is_hot() && self.control.stands_still();
+        let gives_way =
+            self.shutdown_began_at.is_some() || self.failover.is_hot() && self.control.stands_still();
         let (ready, term) = (self.failover.is_ready() && !gives_way, self.failover.term());
         let token = self.failover.token();
         let changed = self.last_heartbeat.is_none_or(|last| {

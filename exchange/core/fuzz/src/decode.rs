@@ -9,6 +9,7 @@ use wire::{Ack, Epoch, Event, Frame, MAX_FRAME_LEN, Nanos, Position, prelude};
 /// Reads the bytes as they are, then as a frame and as an event with valid length, version and checksum.
 pub fn run(bytes: &[u8]) {
     read(bytes);
+    unpack(bytes);
     let mut sealed = bytes[..bytes.len().min(MAX_FRAME_LEN)].to_vec();
     let length = u16::try_from(sealed.len()).expect("256 at most");
     if sealed.len() >= FRAME_HEADER_LEN {
@@ -29,6 +30,17 @@ pub fn run(bytes: &[u8]) {
         sealed[68..72].fill(0);
         event::set_publisher(&mut sealed, PublishingEngine::default());
         read(&sealed);
+    }
+}
+
+/// Whatever can be unpacked survives being packed again.
+fn unpack(bytes: &[u8]) {
+    let (mut message, mut packed, _) = (Vec::new(), Vec::new(), packing::head(bytes));
+    if packing::unpack(bytes, &mut message).is_ok()
+        && prelude::peek(&message).is_ok_and(|it| usize::from(it.length) == message.len())
+    {
+        packing::pack(&message, &mut packed);
+        assert_eq!(packing::message_of(&packed, &mut Vec::new()), Ok(&message[..]));
     }
 }
 

@@ -7,6 +7,7 @@ use crate::instruments::Instrument;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::OrderScope;
+use crate::orders::pending_cancels::CancelResult;
 use crate::orders::{Order, checks};
 use wire::attachment::KeepPhases;
 use wire::command::{
@@ -18,7 +19,10 @@ use wire::event::{
     VerificationChanged,
 };
 use wire::extension::IdCheck;
-use wire::{AccountId, ClOrdId, CommandKind, InstrumentId, ParticipantId, SessionId};
+use wire::{
+    AccountId, AnyCommand, AttachmentBuffer, ClOrdId, Command, CommandKind, Event, InstrumentId,
+    ParticipantId, SessionId,
+};
 
 impl Exchange {
     /// Cancels one order, found by its session and ClOrdID.
@@ -34,6 +38,10 @@ impl Exchange {
                 self.look_up(&key, IdCheck::default())
             };
         let slot = match used {
+            ClOrdIdUse::Order(KnownOrder::Open(slot)) if self.pending_cancels.has(slot) => {
+                self.report_pending(slot, context);
+                return reject_command(CommandKind::CancelFor, RejectReason::TooLate, context);
+            }
             ClOrdIdUse::Order(KnownOrder::Open(slot)) => slot,
             ClOrdIdUse::Order(KnownOrder::Closed(_)) | ClOrdIdUse::Ended(_) => {
                 return reject_command(CommandKind::CancelFor, RejectReason::TooLate, context);
@@ -43,25 +51,39 @@ impl Exchange {
             }
         };
         self.cancel_resting(slot, CancelReason::Operator, ClOrdId::default(), context);
-        announce_mass_cancel(MassScope::Session, session.0, 1, act, context);
+        context.events.announce(&mass_cancelled(MassScope::Session, session.0, 1, act));
     }
 
-    /// Executes an operator's mass cancel, which can affect the orders of any session.
+    /// Executes an operator's mass cancel, which can affect the orders of any session. Its result may come with
+    /// a later command, so this function also attributes it to the operator.
     pub(crate) fn mass_cancel_for(&mut self, command: &MassCancelFor, context: &mut CommandContext<'_>) {
         let MassCancelFor { scope, subject, act, .. } = *command;
-        let reason = CancelReason::Operator;
-        let count = match scope {
-            MassScope::Everything => self.cancel_all(OrderScope::All, context, |_| Some(reason)),
-            MassScope::Instrument => {
-                self.cancel_all(OrderScope::Instrument(InstrumentId(subject)), context, |_| Some(reason))
-            }
-            MassScope::Session => {
-                self.cancel_all(OrderScope::Session(SessionId(subject)), context, |_| Some(reason))
-            }
-            MassScope::Participant => self.cancel_orders_of(ParticipantId(subject), reason, context),
-            MassScope::Account => self.cancel_orders_for(AccountId(subject), reason, context),
+        let mut begin = |exchange: &mut Self, scope: OrderScope<'_>, matches: &dyn Fn(&Order) -> bool| {
+            exchange.begin_cancel(scope, CancelReason::Operator, context, matches)
         };
-        announce_mass_cancel(scope, subject, count, act, context);
+        let begun = match scope {
+            MassScope::Everything => begin(self, OrderScope::All, &|_| true),
+            MassScope::Instrument => begin(self, OrderScope::Instrument(InstrumentId(subject)), &|_| true),
+            MassScope::Session => begin(self, OrderScope::Session(SessionId(subject)), &|_| true),
+            MassScope::Participant => self
+                .with_scope_of_participant(ParticipantId(subject), |exchange, scope| {
+                    begin(exchange, scope, &|order| order.participant.0 == subject)
+                }),
+            MassScope::Account => self.with_scope_of_account(AccountId(subject), |exchange, scope| {
+                begin(exchange, scope, &|order| { order.view.account }.0 == subject)
+            }),
+        };
+        let (body, before) = (mass_cancelled(scope, subject, begun.count, act), context.events.savepoint());
+        context.events.announce(&body);
+        self.attribute_command(AnyCommand::Base(Command::MassCancelFor(command)), context);
+        if begun.pending.is_some() {
+            let result =
+                context.events.last().and_then(|last| Event::read_verified(context.events.bytes(last)).ok());
+            let mut attached = AttachmentBuffer::default();
+            attached.set(result.expect("it was just written").attachments());
+            context.events.roll_back(before, |_| {});
+            self.finish_cancel(begun, CancelResult::Operator(body), attached.get(), context);
+        }
     }
 
     /// Sets or clears the operators' kill switch for a participant. Stopping a participant cancels all its
@@ -73,7 +95,7 @@ impl Exchange {
             Err(reason) => return reject_command(CommandKind::SetTrading, reason, context),
         }
         if trading == Trading::Stopped {
-            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
+            self.cancel_orders_of(participant, context);
         }
         context.events.announce(&TradingChanged { participant, trading, reserved: [0; 3], act });
     }
@@ -85,41 +107,43 @@ impl Exchange {
             Err(reason) => return reject_command(CommandKind::SetVerification, reason, context),
         }
         if verification == Verification::Suspended {
-            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
+            self.cancel_orders_of(participant, context);
         }
         context.events.announce(&VerificationChanged { participant, verification, reserved: [0; 3], act });
     }
 
-    fn cancel_orders_of(
+    fn cancel_orders_of(&mut self, participant: ParticipantId, context: &mut CommandContext<'_>) {
+        self.with_scope_of_participant(participant, |exchange, scope| {
+            exchange.cancel_all(scope, CancelReason::ParticipantStopped, context, |order| {
+                order.participant == participant
+            })
+        });
+    }
+
+    /// Calls `act` with a scope that includes all orders of the participant.
+    fn with_scope_of_participant<T>(
         &mut self,
         participant: ParticipantId,
-        reason: CancelReason,
-        context: &mut CommandContext<'_>,
-    ) -> u32 {
+        act: impl FnOnce(&mut Self, OrderScope<'_>) -> T,
+    ) -> T {
         self.with_owners(participant, |exchange, owners| {
-            let scope = if exchange.have_all_orders(owners, participant) {
-                OrderScope::Sessions(owners)
-            } else {
-                OrderScope::All
-            };
-            exchange.cancel_all(scope, context, |order| (order.participant == participant).then_some(reason))
+            let is_complete = exchange.have_all_orders(owners, participant);
+            act(exchange, if is_complete { OrderScope::Sessions(owners) } else { OrderScope::All })
         })
     }
 
-    fn cancel_orders_for(
+    /// Calls `act` with a scope that includes all orders for the account.
+    fn with_scope_of_account<T>(
         &mut self,
         account: AccountId,
-        reason: CancelReason,
-        context: &mut CommandContext<'_>,
-    ) -> u32 {
-        let choice = |order: &Order| ({ order.view.account } == account).then_some(reason);
+        act: impl FnOnce(&mut Self, OrderScope<'_>) -> T,
+    ) -> T {
         let Some(participant) = self.accounts.terms(account).map(|terms| terms.participant) else {
-            return self.cancel_all(OrderScope::SessionsOrUnchecked(&[]), context, choice);
+            return act(self, OrderScope::SessionsOrUnchecked(&[]));
         };
         self.with_owners(participant, |exchange, owners| {
             let is_complete = exchange.have_all_orders(owners, participant);
-            let scope = if is_complete { OrderScope::SessionsOrUnchecked(owners) } else { OrderScope::All };
-            exchange.cancel_all(scope, context, choice)
+            act(exchange, if is_complete { OrderScope::SessionsOrUnchecked(owners) } else { OrderScope::All })
         })
     }
 
@@ -135,6 +159,7 @@ impl Exchange {
 
     /// Ends the trading day: ClOrdIDs and day volumes are cleared.
     pub(crate) fn end_day(&mut self, command: &EndDay, context: &mut CommandContext<'_>) {
+        self.report_all_slices(context);
         let keep_phases =
             context.attachments.value::<KeepPhases>().filter(|_| self.rules.ends_days_while_open());
         if keep_phases.is_some() {
@@ -167,9 +192,7 @@ impl Exchange {
         let is_for_today = |order: &Order| {
             order.terms().time_in_force == TimeInForce::Day || checks::is_immediate(order.terms())
         };
-        self.cancel_all(OrderScope::All, context, |order| {
-            is_for_today(order).then_some(CancelReason::Expired)
-        });
+        self.cancel_all(OrderScope::All, CancelReason::Expired, context, is_for_today);
         self.instruments.iter_mut().for_each(|found| found.prices.static_reference = found.reference);
     }
 
@@ -210,13 +233,6 @@ impl Exchange {
     }
 }
 
-fn announce_mass_cancel(
-    scope: MassScope,
-    subject: u32,
-    count: u32,
-    act: OperatorAction,
-    context: &mut CommandContext<'_>,
-) {
-    let body = MassCancelledFor { scope, reserved: [0; 3], subject, count, reserved2: [0; 4], act };
-    context.events.announce(&body);
+fn mass_cancelled(scope: MassScope, subject: u32, count: u32, act: OperatorAction) -> MassCancelledFor {
+    MassCancelledFor { scope, reserved: [0; 3], subject, count, reserved2: [0; 4], act }
 }

@@ -3,6 +3,7 @@
 
 use crate::auctions::AuctionOutcome;
 use crate::exchange::{CommandContext, Exchange};
+use crate::orders::mass_cancel::OrderScope;
 use wire::auction::{Call, CallReason};
 use wire::command::{OperatorAction, Phase, Side};
 use wire::event::PhaseChanged;
@@ -78,6 +79,7 @@ impl Exchange {
         act: OperatorAction,
         context: &mut CommandContext<'_>,
     ) {
+        self.report_pending_in(OrderScope::Instrument(id), context);
         let instrument = self.instruments.existing(id);
         let (controls, phase) = (instrument.prices.controls, instrument.market.phase);
         match (extensions < controls.extensions).then(|| self.reason_to_extend(id)).flatten() {

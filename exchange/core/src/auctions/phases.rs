@@ -3,6 +3,7 @@
 use crate::auctions::calls::phase_after;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::LadderKind;
+use crate::orders::mass_cancel::OrderScope;
 use book::Slot;
 use wire::command::{OperatorAction, Phase, SetPhase, TimeInForce};
 use wire::event::{PhaseChanged, RejectReason};
@@ -27,6 +28,10 @@ impl Exchange {
     pub(crate) fn set_phase(&mut self, command: &SetPhase, context: &mut CommandContext<'_>) {
         let SetPhase { instrument, phase, act, .. } = *command;
         let has_moved = if instrument == InstrumentId::ALL {
+            // Closing all instruments begins with a list of their orders, which must not have pending ones.
+            if phase == Phase::Closed {
+                self.report_pending_in(OrderScope::All, context);
+            }
             let mut move_all = |exchange: &mut Self| {
                 let all = exchange.instruments.numbers();
                 all.fold(false, |moved, id| exchange.move_instrument(id, phase, act, context) | moved)
@@ -82,6 +87,9 @@ impl Exchange {
         act: OperatorAction,
         context: &mut CommandContext<'_>,
     ) {
+        if matches!(phase, Phase::Continuous | Phase::Closed) {
+            self.report_pending_in(OrderScope::Instrument(id), context);
+        }
         self.check_market_buys(id, context);
         let instrument = self.instruments.existing(id);
         let before = std::mem::replace(&mut instrument.market.phase, phase);

@@ -29,7 +29,7 @@ impl Exchange {
             Err(reason) => return reject_extra(ExtraCommandKind::SetMarket, reason, context),
         };
         if terms.is_delisted {
-            self.cancel_all(OrderScope::Instrument(id), context, |_| Some(CancelReason::Operator));
+            self.cancel_all(OrderScope::Instrument(id), CancelReason::Operator, context, |_| true);
             if self.instruments.existing(id).market.phase != Phase::Closed {
                 self.change_phase(id, Phase::Closed, act, context);
             }

@@ -142,15 +142,17 @@ impl Ledger {
     }
 
     /// Runs both prefetch stages for all operations of a batch, and records the results in `found`.
+    /// `participant_of` returns the participant to which an operation's id belongs.
     pub(super) fn prefetch_batch(
         &self,
         accounts: &LedgerAccounts,
-        participant: ParticipantId,
+        participant_of: impl Fn(&Operation<'_>) -> ParticipantId,
         operations: &[Operation<'_>],
         found: &mut SmallVec<[Found; MAX_OPERATIONS]>,
     ) {
         let mut names = SmallVec::<[[u64; 2]; MAX_OPERATIONS]>::new();
         let hash = |operation: &Operation<'_>| {
+            let participant = participant_of(operation);
             let (id_hash, hashes) = match operation.action {
                 Action::Transfer(transfer) => (
                     self.hash_id(participant, &transfer.id),

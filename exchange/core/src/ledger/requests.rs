@@ -118,7 +118,12 @@ impl Exchange {
         let (encoded, mut operations) = (operations, SmallVec::<[Operation<'_>; MAX_OPERATIONS]>::new());
         operations.extend(encoded.iter());
         let mut found = SmallVec::new();
-        self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations, &mut found);
+        let participant_of = |operation: &Operation<'_>| {
+            operation
+                .acts_for()
+                .map_or(sender.participant, |acts_for| self.sessions.participant(acts_for.key))
+        };
+        self.ledger.prefetch_batch(&self.accounts.opened, participant_of, &operations, &mut found);
         let may_be_fast = rejected.is_none() && self.may_transfer_fast(sender, context);
         let in_order = attached.value::<InOrder>().filter(|_| self.rules.keeps_order_of_operations());
         let mut is_stopped = in_order.is_some()

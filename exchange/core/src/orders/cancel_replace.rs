@@ -145,6 +145,10 @@ impl Exchange {
             None => {
                 let side = { command.terms }.side;
                 self.check_target(&target, &key, instrument, side, context).and_then(|slot| {
+                    let Order { ladder, participant, .. } = self.orders.order(slot);
+                    if ladder == LadderKind::Book {
+                        self.report_crossed(&command.terms, |_| participant, context);
+                    }
                     let change = self.check_replacement(slot, &command.terms, context)?;
                     Ok((slot, change))
                 })
@@ -242,14 +246,15 @@ impl Exchange {
         all
     }
 
-    /// Finds the order that a cancel or replace refers to, among the orders of the requesting session.
+    /// Finds the order that a cancel or replace refers to, among the orders of the requesting session. If a mass
+    /// cancel has marked the order, its cancellation is reported now, and the request comes too late.
     #[inline(always)]
     fn find_target(
         &mut self,
         described @ (session, ..): QuoteKey,
         client_seq: u32,
         orig: ClOrdId,
-        context: &CommandContext<'_>,
+        context: &mut CommandContext<'_>,
     ) -> Target {
         let is_owner = self.sessions.accept_message(session, context.sender, client_seq);
         let target = if self.rules.former_ids_find_the_order() {
@@ -281,7 +286,13 @@ impl Exchange {
             None => target,
         };
         let slot = if is_owner { target.slot } else { Err(RejectReason::NotLoggedOn) };
-        Target { slot, ..target }
+        match slot {
+            Ok(slot) if self.pending_cancels.has(slot) => {
+                self.report_pending(slot, context);
+                Target { slot: Err(RejectReason::TooLate), status: OrderStatus::Cancelled, ..target }
+            }
+            slot => Target { slot, ..target },
+        }
     }
 
     /// Builds the target for a quote. `cl_ord_id` is unset so that a rejection echoes the id from the

@@ -3,12 +3,13 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::Order;
+use crate::orders::pending_cancels::{BegunCancel, CancelResult};
 use crate::orders::recent_mass_cancels::ExecutedMassCancel;
 use book::Slot;
 use wire::attachment::{CancelAfter, IdempotentCancel, OwnSwitch};
 use wire::command::{Checks, MassCancel, MassScope};
 use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, SessionId};
+use wire::{AccountId, Attachments, ClOrdId, InstrumentId, Nanos, OrderId, SessionId};
 
 /// Which open orders to search.
 #[derive(Clone, Copy)]
@@ -49,14 +50,13 @@ impl OwnOrders {
 }
 
 impl Exchange {
-    /// Calls `act` for every matching open order, by ascending order id. The number of matches is passed to
-    /// `act` and returned.
-    pub(crate) fn for_each_order(
+    /// Lists the matching open orders by ascending order id, in the buffer `scratch.selected`. A caller that is
+    /// done with the list should empty it and put it back.
+    pub(crate) fn select_orders(
         &mut self,
         scope: OrderScope<'_>,
         matches: impl Fn(&Order) -> bool,
-        mut act: impl FnMut(&mut Self, Slot, u32),
-    ) -> u32 {
+    ) -> Vec<(OrderId, Slot)> {
         let mut selected = std::mem::take(&mut self.scratch.selected);
         let mut select = |slot: Slot, order: &Order| {
             if matches(order) {
@@ -89,6 +89,18 @@ impl Exchange {
         }
         selected.sort_unstable();
         selected.dedup();
+        selected
+    }
+
+    /// Calls `act` for every matching open order, by ascending order id. The number of matches is passed to
+    /// `act` and returned.
+    pub(crate) fn for_each_order(
+        &mut self,
+        scope: OrderScope<'_>,
+        matches: impl Fn(&Order) -> bool,
+        mut act: impl FnMut(&mut Self, Slot, u32),
+    ) -> u32 {
+        let mut selected = self.select_orders(scope, matches);
         let count = u32::try_from(selected.len()).expect("the limit of open orders is a u32");
         for (_, slot) in &selected {
             act(self, *slot, count);
@@ -98,22 +110,34 @@ impl Exchange {
         count
     }
 
-    /// Cancels every open order for which `choice` returns a reason, by ascending order id. Returns how many
-    /// were cancelled.
+    /// Cancels every matching open order within this command, by ascending order id. Returns how many were
+    /// cancelled, without those that an earlier mass cancel has counted.
     pub(crate) fn cancel_all(
         &mut self,
         scope: OrderScope<'_>,
+        reason: CancelReason,
         context: &mut CommandContext<'_>,
-        choice: impl Fn(&Order) -> Option<CancelReason>,
+        matches: impl Fn(&Order) -> bool,
     ) -> u32 {
-        self.for_each_order(
-            scope,
-            |order| choice(order).is_some(),
-            |exchange, slot, _| {
-                let reason = choice(&exchange.orders.order(slot)).expect("selected for a reason");
-                exchange.cancel_resting(slot, reason, ClOrdId::default(), context);
-            },
-        )
+        let mut count = 0;
+        self.for_each_order(scope, matches, |exchange, slot, _| {
+            count += u32::from(!exchange.pending_cancels.has(slot));
+            exchange.cancel_resting(slot, reason, ClOrdId::default(), context);
+        });
+        count
+    }
+
+    /// Responds to a client's mass cancel once its orders are reported.
+    pub(crate) fn finish_own_cancel(
+        &mut self,
+        &MassCancel { session, scope, cl_ord_id: request, .. }: &MassCancel,
+        begun: BegunCancel,
+        attached: Attachments<'_>,
+        context: &mut CommandContext<'_>,
+    ) {
+        let body = MassCancelled { request, count: begun.count, scope, reserved: [0; 7] };
+        let result = CancelResult::Client { session, agent: self.sessions.agent_of(session), body };
+        self.finish_cancel(begun, result, attached, context);
     }
 
     /// Validates a client's mass request and records its MsgSeqNum.
@@ -142,7 +166,7 @@ impl Exchange {
         let own = OwnOrders { session, scope, instrument, account };
         let done = self.check_mass_request(&own, client_seq, context).and_then(|()| match scope {
             MassScope::Participant => self.cancel_for_participant(command, context),
-            _ => self.cancel_own(&own, request, context),
+            _ => self.cancel_own(&own, command, context),
         });
         if let Err(reason) = done {
             self.report(context, session, &MassCancelRejected { request, scope, reason, reserved: [0; 2] });
@@ -154,7 +178,7 @@ impl Exchange {
     fn cancel_own(
         &mut self,
         own: &OwnOrders,
-        request: ClOrdId,
+        command: &MassCancel,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
         let OwnOrders { session, scope, .. } = *own;
@@ -164,8 +188,8 @@ impl Exchange {
         }
         let has_key =
             self.rules.remembers_mass_cancels() && context.attachments.value::<IdempotentCancel>().is_some();
-        let count = match delay {
-            None if has_key => self.cancel_own_once(own, request, context)?,
+        let begun = match delay {
+            None if has_key => self.cancel_own_once(own, command.cl_ord_id, context)?,
             None => self.cancel_own_now(own, context),
             Some(delay) => {
                 let sender = self.sessions.agent_of(session).unwrap_or(session);
@@ -175,16 +199,18 @@ impl Exchange {
                     context.timestamp.saturating_add(delay),
                     delay,
                 );
-                0
+                BegunCancel::done(0)
             }
         };
-        self.report(context, session, &MassCancelled { request, count, scope, reserved: [0; 7] });
+        self.finish_own_cancel(command, begun, context.attachments.returned(), context);
         Ok(())
     }
 
-    fn cancel_own_now(&mut self, own: &OwnOrders, context: &mut CommandContext<'_>) -> u32 {
-        let choice = |order: &Order| own.is_in_scope(order).then_some(CancelReason::MassCancel);
-        self.cancel_all(OrderScope::Sessions(&self.sessions_sharing(own.session)), context, choice)
+    fn cancel_own_now(&mut self, own: &OwnOrders, context: &mut CommandContext<'_>) -> BegunCancel {
+        let owners = self.sessions_sharing(own.session);
+        self.begin_cancel(OrderScope::Sessions(&owners), CancelReason::MassCancel, context, |order| {
+            own.is_in_scope(order)
+        })
     }
 
     /// Executes a mass cancel that has an idempotency key. A retry cancels nothing, and returns the count of
@@ -194,15 +220,23 @@ impl Exchange {
         own: &OwnOrders,
         key: ClOrdId,
         context: &mut CommandContext<'_>,
-    ) -> Result<u32, RejectReason> {
+    ) -> Result<BegunCancel, RejectReason> {
         let OwnOrders { session: owner, scope, instrument, .. } = *own;
         match self.mass_cancels.find(owner, key) {
-            Some(first) if (first.scope, first.instrument) == (scope, instrument) => Ok(first.count),
+            Some(first) if (first.scope, first.instrument) == (scope, instrument) => {
+                Ok(BegunCancel::done(first.count).after_others(self.pending_cancels.has_request(owner, key)))
+            }
             Some(_) => Err(RejectReason::DuplicateClOrdId),
             None => {
-                let count = self.cancel_own_now(own, context);
-                self.mass_cancels.insert(ExecutedMassCancel { owner, key, scope, instrument, count });
-                Ok(count)
+                let begun = self.cancel_own_now(own, context);
+                self.mass_cancels.insert(ExecutedMassCancel {
+                    owner,
+                    key,
+                    scope,
+                    instrument,
+                    count: begun.count,
+                });
+                Ok(begun)
             }
         }
     }

@@ -609,7 +609,12 @@ impl Exchange {
             let sell = first(Side::Sell).filter(|level| market.price(level.key()) >= low);
             let slots = [buy, sell].into_iter().flatten().map(|level| level.first());
             let Some(slot) = slots.min_by_key(|slot| self.orders.record(*slot).id()) else { break };
+            if self.pending_cancels.has(slot) {
+                self.report_pending(slot, context);
+                continue;
+            }
             let mut order = self.remove_order(slot);
+            self.report_crossed(order.terms(), |_| order.participant, context);
             let is_continuous = self.instruments.existing(market.id).market.phase == Phase::Continuous;
             self.trigger(&mut order, market, is_continuous, context);
             if is_continuous {

@@ -14,6 +14,7 @@ pub(crate) mod matching;
 pub(crate) mod new_order;
 pub(crate) mod open_orders;
 pub(crate) mod participant_orders;
+pub(crate) mod pending_cancels;
 pub(crate) mod recent_mass_cancels;
 pub(crate) mod status;
 pub(crate) mod trades;

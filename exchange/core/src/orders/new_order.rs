@@ -82,6 +82,13 @@ impl Exchange {
     pub(crate) fn new_order(&mut self, command: &NewOrder, context: &mut CommandContext<'_>) {
         #[cfg(lockstep_planted)]
         let command = &self.read_order(command);
+        if !checks::is_stop(&command.terms) {
+            self.report_crossed(
+                &command.terms,
+                |exchange| exchange.sessions.participant(command.session),
+                context,
+            );
+        }
         let completed;
         let (command, rejection) = if context.attachments.is_empty() {
             (command, None)
@@ -497,7 +504,7 @@ impl Exchange {
     }
 
     /// Cancels an order that is on a ladder. `request` is the ClOrdID of the cancel request, if there was
-    /// one.
+    /// one. An order that a mass cancel has marked keeps the reason of that mass cancel.
     pub(crate) fn cancel_resting(
         &mut self,
         slot: Slot,
@@ -505,6 +512,7 @@ impl Exchange {
         request: ClOrdId,
         context: &mut CommandContext<'_>,
     ) {
+        let reason = self.pending_cancels.take_reason(slot).unwrap_or(reason);
         self.orders.leave(slot);
         self.cancel_expiry(slot);
         let mut order = self.orders.order(slot);

@@ -4,10 +4,11 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::Order;
 use crate::orders::mass_cancel::OrderScope;
+use crate::orders::pending_cancels::BegunCancel;
 use book::Slot;
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, ShortSale};
-use wire::command::{MassCancel, MassScope};
-use wire::event::{CancelReason, MassCancelled, MassStatusReported, RejectReason};
+use wire::command::MassCancel;
+use wire::event::{CancelReason, MassStatusReported, RejectReason};
 use wire::{AttachmentBuffer, ClOrdId, ParticipantId, SessionId};
 
 impl Exchange {
@@ -76,8 +77,7 @@ impl Exchange {
         command: &MassCancel,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
-        let MassCancel { session, cl_ord_id: request, .. } = *command;
-        let participant = self.sessions.participant(session);
+        let participant = self.sessions.participant(command.session);
         let named = context.attachments.value().map(|NamedOrder(order)| order);
         let switch = context.attachments.value::<KillSwitch>();
         if context.attachments.value::<CancelAfter>().is_some() || named.is_some() && switch.is_some() {
@@ -90,22 +90,27 @@ impl Exchange {
             self.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
             attached.add(&KillSwitch(is_on.into()));
         }
-        let count = self.with_owners(participant, |exchange, owners| {
+        let begun = self.with_owners(participant, |exchange, owners| {
             let scope = if is_on == Some(false) {
                 OrderScope::Sessions(&[])
             } else {
                 exchange.scope_of_participant(owners, participant)
             };
-            exchange.cancel_all(scope, context, |order| {
-                let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
-                is_selected.then_some(CancelReason::MassCancel)
-            })
+            let (reason, is_own) =
+                (CancelReason::MassCancel, |order: &Order| order.participant == participant);
+            match named {
+                Some(id) => BegunCancel::done(
+                    exchange.cancel_all(scope, reason, context, |order| is_own(order) && order.id() == id),
+                ),
+                None => exchange.begin_cancel(scope, reason, context, is_own),
+            }
         });
-        if named.is_some() && count == 0 {
+        if named.is_some() && begun.count == 0 {
             return Err(RejectReason::UnknownOrder);
         }
-        let body = MassCancelled { request, count, scope: MassScope::Participant, reserved: [0; 7] };
-        self.sessions.report_with(context.events, session, &body, attached.get());
+        // Readers learn the state of the kill switch from the results, so those must stay in order.
+        let begun = begun.after_others(switch.is_some() && !self.pending_cancels.is_empty());
+        self.finish_own_cancel(command, begun, attached.get(), context);
         Ok(())
     }
 

@@ -206,14 +206,15 @@ impl Exchange {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
         // Each quote consumes a ClOrdID slot, so run eviction per quote and not only per command.
         self.evict_cl_ord_ids();
+        let QuoteSide { price, qty } = entry.side(side);
+        let terms = Terms { self_trade, post_only, ..Terms::limit(entry.name.instrument, side, price, qty) };
+        self.report_crossed(&terms, |exchange| exchange.sessions.participant(session), context);
         let accepted = context.events.outbound();
         let cl_ord_id = ClOrdId::of_quote(accepted);
         let key = self.cl_ord_ids.key(session, cl_ord_id);
         if self.cl_ord_ids.find(&key).is_some() {
             return Err(RejectReason::DuplicateClOrdId);
         }
-        let QuoteSide { price, qty } = entry.side(side);
-        let terms = Terms { self_trade, post_only, ..Terms::limit(entry.name.instrument, side, price, qty) };
         let admission = self.check_terms(session, account, &terms, context)?;
         let (view, echo) = (
             new_view(OrderId::of_quote(accepted), terms, cl_ord_id, account),

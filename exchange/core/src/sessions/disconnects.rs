@@ -4,6 +4,7 @@
 use crate::collections::registry::Registry;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
+use crate::orders::pending_cancels::CancelResult;
 use crate::sessions::{Owner, Session, Sessions};
 use std::collections::BTreeMap;
 use wire::command::{CancelOnDisconnect, CancelWhen, GatewayPresence, LogoutReason, Presence};
@@ -205,7 +206,9 @@ impl Exchange {
         due.extend(gone.chain(passed.flat_map(|((owner, _), _)| self.sessions_sharing(*owner))));
         due.sort_unstable();
         due.dedup();
-        self.cancel_all(OrderScope::Sessions(&due), context, |_| Some(CancelReason::ClientGone));
+        let begun =
+            self.begin_cancel(OrderScope::Sessions(&due), CancelReason::ClientGone, context, |_| true);
+        self.finish_cancel(begun, CancelResult::None, wire::Attachments::NONE, context);
         due.clear();
         self.scratch.owners = due;
         self.disconnects.clear_due(now);

@@ -227,10 +227,13 @@ impl Sessions {
     }
 
     /// Sets or clears the `(owner, agent)` pair. While it is set, the owner's requests are accepted and its
-    /// reports go to the agent. The caller must have authorised the agent.
+    /// reports go to the agent. The caller must have authorised the agent. Returns the previous pair.
     #[inline]
-    pub(crate) fn act_for(&mut self, acting: Option<(SessionId, SessionId)>) {
-        self.acting = acting;
+    pub(crate) fn act_for(
+        &mut self,
+        acting: Option<(SessionId, SessionId)>,
+    ) -> Option<(SessionId, SessionId)> {
+        std::mem::replace(&mut self.acting, acting)
     }
 
     /// The agent that sent the current request on behalf of `session`, if any.

@@ -2,19 +2,92 @@
 
 use super::{SnapshotError, read_section, write_section};
 use crate::exchange::Exchange;
+use crate::orders::pending_cancels::{CancelResult, PendingCancel};
+use std::collections::VecDeque;
 use std::io::{self, Read, Write};
-use wire::{ReportSeq, SessionId};
+use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
+use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, ReportSeq, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
     ConfirmedRecord { session: SessionId, report: ReportSeq, }
+    PendingCancelRecord { reason: CancelReason, last_slice: Seq, last_slice_at: Nanos, }
+    ClientResultRecord { session: SessionId, agent: SessionId, body: MassCancelled, }
 }
 
 impl Exchange {
     pub(super) fn write_rules_9(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(to, self.mass_cancels.iter())?;
         let confirmed = self.sessions.confirmed.iter();
-        write_section(to, confirmed.map(|(&session, &report)| ConfirmedRecord { session, report }))
+        write_section(to, confirmed.map(|(&session, &report)| ConfirmedRecord { session, report }))?;
+        let (last_slice, last_slice_at) = self.pending_cancels.last_slice;
+        let queue = self.pending_cancels.queue.iter();
+        write_section(
+            to,
+            queue.clone().map(|pending| PendingCancelRecord {
+                reason: pending.reason,
+                last_slice,
+                last_slice_at,
+            }),
+        )?;
+        queue.into_iter().try_for_each(|pending| self.write_pending_cancel(pending, to))
+    }
+
+    /// Writes four sections: the orders, a client's result, an operator's result, and the result's attachments.
+    fn write_pending_cancel(&self, pending: &PendingCancel, to: &mut dyn Write) -> io::Result<()> {
+        write_section(
+            to,
+            pending.orders.iter().filter(|order| self.is_pending(order)).map(|(order, _)| *order),
+        )?;
+        let (of_client, of_operator) = match pending.result {
+            CancelResult::None => (None, None),
+            CancelResult::Client { session, agent, body } => {
+                (Some(ClientResultRecord { session, agent: agent.unwrap_or_default(), body }), None)
+            }
+            CancelResult::Operator(body) => (None, Some(body)),
+        };
+        write_section(to, of_client.into_iter())?;
+        write_section(to, of_operator.into_iter())?;
+        write_section(to, pending.attached.get().bytes().iter().copied())
+    }
+
+    fn read_pending_cancels(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+        const SECTION: &str = "pending mass cancels";
+        let mut reasons = Vec::new();
+        read_section(from, SECTION, |PendingCancelRecord { reason, last_slice, last_slice_at }| {
+            self.pending_cancels.last_slice = (last_slice, last_slice_at);
+            reasons.push(reason);
+            Some(())
+        })?;
+        if reasons.is_empty() {
+            return Ok(());
+        }
+        let mut slots: Vec<_> = self.orders.records().map(|(slot, order)| (order.id(), slot)).collect();
+        slots.sort_unstable();
+        for reason in reasons {
+            let (mut orders, mut result, mut bytes) = (VecDeque::new(), CancelResult::None, Vec::new());
+            read_section(from, SECTION, |id: OrderId| {
+                let (_, slot) = slots[slots.binary_search_by_key(&id, |(id, _)| *id).ok()?];
+                orders.push_back((id, slot));
+                (!self.pending_cancels.has(slot)).then(|| self.pending_cancels.mark(slot, reason))
+            })?;
+            read_section(from, SECTION, |ClientResultRecord { session, agent, body }| {
+                result =
+                    CancelResult::Client { session, agent: Some(agent).filter(|agent| agent.0 != 0), body };
+                Some(())
+            })?;
+            read_section(from, SECTION, |body: MassCancelledFor| {
+                result = CancelResult::Operator(body);
+                Some(())
+            })?;
+            read_section(from, SECTION, |byte: u8| {
+                (bytes.len() < wire::MAX_MESSAGE_LEN).then(|| bytes.push(byte))
+            })?;
+            let mut attached = AttachmentBuffer::default();
+            attached.set(Attachments::read(&bytes).ok_or(SnapshotError::Record { section: SECTION })?);
+            self.pending_cancels.queue.push_back(PendingCancel { orders, reason, result, attached });
+        }
+        Ok(())
     }
 
     pub(super) fn read_rules_9(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
@@ -25,6 +98,7 @@ impl Exchange {
         read_section(from, "confirmed reports", |ConfirmedRecord { session, report }| {
             self.sessions.get(session)?;
             self.sessions.confirmed.insert(session, report).is_none().then_some(())
-        })
+        })?;
+        self.read_pending_cancels(from)
     }
 }

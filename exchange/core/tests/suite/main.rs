@@ -29,6 +29,7 @@ mod rules_ledger;
 mod rules_levels;
 mod rules_orders;
 mod rules_prices;
+mod rules_slices;
 mod rules_status;
 mod rules_supervision;
 mod sessions;

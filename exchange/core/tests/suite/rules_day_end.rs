@@ -6,7 +6,7 @@ use test_exchange::support::{
 };
 use wire::InstrumentId;
 use wire::attachment::{IdempotentCancel, KeepPhases};
-use wire::command::{EndDay, MassCancel, MassScope, Phase, Side, TimeInForce};
+use wire::command::{EndDay, MassCancel, MassScope, Phase, Side, TimeInForce, Transfer};
 
 fn end_day(venue: &mut TestVenue) -> Vec<String> {
     lines(&venue.send_with(&EndDay { act: act() }, &KeepPhases(1)))
@@ -21,7 +21,8 @@ fn day_orders_expire_and_the_phase_stays() {
             terms.time_in_force = TimeInForce::GoodTillCancel
         }));
         venue.phase(phase);
-        assert!(end_day(&mut venue)[0].starts_with("day cancelled: Expired"));
+        let events = end_day(&mut venue);
+        assert!(events.contains(&"day Expired: Expired".to_owned()), "{events:?}");
         assert_eq!(venue.depth(Side::Buy), [(90, 10, 0)]);
         assert_eq!({ venue.replica.machine().instrument(ACME).unwrap().terms.phase }, phase);
     }
@@ -30,14 +31,16 @@ fn day_orders_expire_and_the_phase_stays() {
 #[test]
 fn a_trade_can_be_busted_after_the_day_has_ended_and_its_holding_was_freed() {
     let mut venue = venue_with(funds);
+    venue.shares(VAULT, Transfer::Deposit, 10);
+    venue.money(SAVINGS, Transfer::Deposit, 1_000_000);
     let (cash, shares) = (venue.cash(VAULT), venue.position(VAULT));
-    let all = u64::try_from(shares).unwrap();
-    venue.send(&for_account(VAULT, order(BOB, "s", Side::Sell, all, 1)));
-    venue.send(&for_account(SAVINGS, order(ALICE, "b", Side::Buy, all, 1)));
+    venue.send(&for_account(VAULT, order(BOB, "s", Side::Sell, 10, 5)));
+    venue.send(&for_account(SAVINGS, order(ALICE, "b", Side::Buy, 10, 5)));
     assert_eq!(venue.position(VAULT), 0);
     end_day(&mut venue);
     assert_eq!(venue.replica.machine().holding(SAVINGS, ACME).day_volume, 0);
-    assert!(venue.bust(1)[0].contains("busted"));
+    let events = venue.bust(1);
+    assert!(events.iter().any(|event| event.contains("busted")), "{events:?}");
     assert_eq!((venue.cash(VAULT), venue.position(VAULT)), (cash, shares));
     venue.audit();
 }

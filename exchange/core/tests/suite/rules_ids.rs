@@ -233,6 +233,8 @@ fn one_participant_gets_half_of_the_room_and_there_is_always_some_for_others() {
     assert_eq!(fill_up(&mut venue, SessionId(5), "e"), (6, full), "so is this one");
     // What others leave is free for all.
     venue.send(&support::mass_cancel(BOB, "m", MassScope::Session));
+    // A change of phase reports the remaining slices.
+    venue.go_through(&[wire::command::Phase::Halted, wire::command::Phase::Continuous]);
     assert_eq!(fill_up(&mut venue, SessionId(4), "f").0, 9);
     let immediate = with_terms(order(ALICE, "ioc", Buy, 10, 100), |t| {
         t.time_in_force = TimeInForce::ImmediateOrCancel;

@@ -1,5 +1,5 @@
 //! The QuickFIX data dictionaries for brokers. They are generated from the tables by which sessions check
-//! messages, so they agree with them. `LOCKSTEP_WRITE=1 cargo test -p fix --test suite broker_kit::` writes them
+//! messages, so they agree with them. `scripts/generate` writes them
 //! again.
 
 use crate::support::stock;
@@ -235,11 +235,7 @@ fn the_data_dictionaries_for_brokers_agree_with_the_tables() {
             std::fs::write(&path, &written).unwrap();
         }
         let kept = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(
-            kept == written,
-            "{} does not agree with the tables: write it again with LOCKSTEP_WRITE=1 cargo test -p fix --test suite broker_kit::",
-            path.display()
-        );
+        assert!(kept == written, "{} does not agree with the tables: run scripts/generate", path.display());
     }
 }
 

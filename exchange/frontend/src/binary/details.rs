@@ -2,7 +2,7 @@
 //! both protocols can show them.
 
 use super::requests::Invalid;
-use crate::fix::requests::MAX_REPEATED_BYTES;
+use crate::fix::requests::MAX_ECHOED_BYTES;
 use fix::{Fields, SOH, Version, tags};
 use sbe::details::{OrderDetails, Party, ShortSale};
 use wire::terms::Side;
@@ -44,9 +44,9 @@ pub(super) fn attach(
             fields.bytes(tag, &value);
         }
     }
-    if bytes.len() > MAX_REPEATED_BYTES {
+    if bytes.len() > MAX_ECHOED_BYTES {
         return Err(format!(
-            "parties take {} bytes in FIX, and {MAX_REPEATED_BYTES} is the limit",
+            "parties take {} bytes in FIX, and {MAX_ECHOED_BYTES} is the limit",
             bytes.len()
         )
         .into());

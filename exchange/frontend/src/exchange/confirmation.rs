@@ -11,7 +11,7 @@ use wire::{Nanos, NodeId, Seq, Term};
 
 /// How long a standby engine's events may wait for another engine to confirm them before they are dropped
 /// instead of indexed. Confirmation is normally quick, since engines compare digests with every heartbeat.
-const PATIENCE: Nanos = Nanos::SECOND;
+const CONFIRMATION_TIMEOUT: Nanos = Nanos::SECOND;
 
 /// The confirmation state of one engine process.
 #[derive(Clone, Copy, Debug, Default)]
@@ -83,7 +83,7 @@ impl Confirmations {
         };
         for engine in self.engines.values_mut() {
             engine.waits_since = engine.has_waiting().then(|| engine.waits_since.unwrap_or(now));
-            is_lost |= engine.waits_since.is_some_and(|since| now.since(since) >= PATIENCE);
+            is_lost |= engine.waits_since.is_some_and(|since| now.since(since) >= CONFIRMATION_TIMEOUT);
         }
         if is_lost {
             self.engines
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn events_that_no_engine_confirms_are_given_up_once() {
         let mut known = waiting();
-        let lost = [0, PATIENCE.0 - 1, PATIENCE.0, 3 * PATIENCE.0]
+        let lost = [0, CONFIRMATION_TIMEOUT.0 - 1, CONFIRMATION_TIMEOUT.0, 3 * CONFIRMATION_TIMEOUT.0]
             .map(|now| known.handle_message(Nanos(now), SECOND, &confirmed(7, 10)));
         assert_eq!((lost, known.limit()), ([false, false, true, false], ALL));
     }

@@ -51,7 +51,7 @@ pub(crate) struct Instrument {
 impl Instrument {
     /// Returns the instrument's settlement currency if it differs from `named`, the currency given in an
     /// order or quote.
-    pub(crate) fn paid_otherwise(&self, named: &[u8]) -> Option<CurrencyCode> {
+    pub(crate) fn other_settlement_currency(&self, named: &[u8]) -> Option<CurrencyCode> {
         self.currency.map(|currency| currency.code).filter(|code| code.as_bytes() != named)
     }
 

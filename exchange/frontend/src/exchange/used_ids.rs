@@ -149,7 +149,7 @@ pub(crate) struct UsedIds {
     /// first use.
     recalled: Vec<RecalledId>,
     /// A reusable buffer for [`UsedIds::prefetch`].
-    coming: Vec<ClOrdId>,
+    prefetch_buffer: Vec<ClOrdId>,
 }
 
 impl UsedIds {
@@ -184,9 +184,9 @@ impl UsedIds {
     /// Prefetches the memory that lookups of these ids will read.
     pub(crate) fn prefetch(&mut self, session: SessionId, ids: impl Iterator<Item = ClOrdId>) {
         if let Some(index) = &self.index {
-            self.coming.clear();
-            self.coming.extend(ids);
-            index.prefetch_many(IdOwner::Session(session), &self.coming);
+            self.prefetch_buffer.clear();
+            self.prefetch_buffer.extend(ids);
+            index.prefetch_many(IdOwner::Session(session), &self.prefetch_buffer);
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use wire::{Nanos, Outbound};
 
 /// Stop waiting for an index that has made no progress for this long, because its disk may have failed.
-const PATIENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
+const STALL_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 #[derive(Debug)]
 pub(super) struct IndexBacklog {
@@ -56,7 +56,7 @@ impl IndexBacklog {
         if indexed != self.indexed || indexed >= self.received {
             (self.indexed, self.progress_at) = (indexed, now);
         }
-        self.is_working = now.since(self.progress_at) < PATIENCE;
+        self.is_working = now.since(self.progress_at) < STALL_TIMEOUT;
         // Remove indexed events, and cap the list so that a stalled index cannot make it grow without bound.
         while let Some(&(event, further)) = self.compact.front()
             && (event <= indexed || self.compact.len() as u64 > self.limit)

@@ -35,7 +35,7 @@ use wire::event::compact::CompactTransfers;
 use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, ParticipantId, Seq};
 
 /// The health-check key under which a failed index marks the gateway as not ready.
-const PROBLEM: &str = "ids";
+const HEALTH_CHECK_KEY: &str = "ids";
 /// How many ids the thread may process while merging index files before it checks for new events again.
 /// `MERGED_IDS_IF_IDLE` applies instead while no events arrive.
 const MERGED_IDS: usize = 1 << 15;
@@ -70,11 +70,11 @@ const SILENCE_WARNING: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// to a minute of events.
 const LAST_WRITE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// How often a waiting thread checks for shutdown.
-const PAUSE: Duration = Duration::from_millis(50);
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const FINISH_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Explains in log messages how the exchange behaves without the index.
-const EFFECT: &str = "until then engines compare new ClOrdIDs with those that they remember, and reject orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
+const WITHOUT_INDEX: &str = "until then engines compare new ClOrdIDs with those that they remember, and reject orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
 
 /// The gateway thread's side of the index: it does lookups, and feeds events to the index thread.
 pub(crate) struct GatewayIds {
@@ -284,11 +284,11 @@ impl IdIndexThread {
     fn run(&self, queue: &mut EventReceiver) {
         while let Err(error) = self.open().and_then(|ids| ids.map_or(Ok(()), |ids| self.follow(ids, queue))) {
             let directory = self.directory.display();
-            tracing::error!(%directory, "the index of used client order ids does not work: {error:#}. It is tried again; {EFFECT}");
+            tracing::error!(%directory, "the index of used client order ids does not work: {error:#}. It is tried again; {WITHOUT_INDEX}");
             self.published.withdraw();
             let problem =
                 format!("the index of used client order ids in {directory} does not work: {error:#}");
-            node::health::current().set_problem(PROBLEM, Some(problem));
+            node::health::current().set_problem(HEALTH_CHECK_KEY, Some(problem));
             self.metrics.set(&IndexSize::default(), Seq(0));
             if !self.wait(OPEN_RETRY) {
                 return;
@@ -300,7 +300,7 @@ impl IdIndexThread {
     fn wait(&self, time: Nanos) -> bool {
         let until = self.started.clock.now().saturating_add(time);
         while !self.started.shutdown.requested() && self.started.clock.now() < until {
-            std::thread::park_timeout(PAUSE);
+            std::thread::park_timeout(SHUTDOWN_POLL_INTERVAL);
         }
         !self.started.shutdown.requested()
     }
@@ -335,7 +335,7 @@ impl IdIndexThread {
 
     fn follow(&self, mut ids: OrderIds<Directory>, queue: &mut EventReceiver) -> anyhow::Result<()> {
         let Started { clock, shutdown, .. } = &self.started;
-        node::health::current().set_problem(PROBLEM, None);
+        node::health::current().set_problem(HEALTH_CHECK_KEY, None);
         let mut follower = None;
         // Whether the previous step found no events in the queue and left nothing to merge.
         let mut is_quiet = false;
@@ -376,7 +376,7 @@ impl IdIndexThread {
                         if clock.now().since(received_at) >= SILENCE_WARNING {
                             received_at = clock.now();
                             tracing::warn!(
-                                "no logger sends events to the index of used client order ids: start a logger; {EFFECT}"
+                                "no logger sends events to the index of used client order ids: start a logger; {WITHOUT_INDEX}"
                             );
                         }
                     }
@@ -410,7 +410,7 @@ impl IdIndexThread {
                     Err(IdIndexError::Unwritable(error)) => {
                         write_at = now.saturating_add(WRITE_RETRY);
                         let unwritten = ids.size().unwritten;
-                        tracing::error!(%error, unwritten, "the index of used client order ids cannot be written: free space on the disk, or replace it. Ids stay in memory meanwhile, up to 12 million; {EFFECT}");
+                        tracing::error!(%error, unwritten, "the index of used client order ids cannot be written: free space on the disk, or replace it. Ids stay in memory meanwhile, up to 12 million; {WITHOUT_INDEX}");
                     }
                     Err(error @ IdIndexError::Damaged(_)) => {
                         tracing::error!(

@@ -262,7 +262,7 @@ impl ClientSession {
         context: ReportContext<'_>,
     ) -> Result<Option<ReportRange>, FrameError> {
         if self.fix.recall.as_ref().is_some_and(|recall| recall.is_fetching(wanted)) {
-            return self.fix.answer_recall(now, *wanted, fetched, context);
+            return self.fix.handle_recalled_events(now, *wanted, fetched, context);
         }
         let Some(held) = self.core.delivery.end_fetch(wanted) else { return Ok(None) };
         if self.fix.has_backlog() {

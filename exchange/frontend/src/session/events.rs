@@ -58,7 +58,7 @@ impl ClientSessions {
     ///
     /// # Errors
     /// As for [`frontend::CommandSender::handle_committed`].
-    pub(crate) fn begin_with(&mut self, known: RestoredState) -> Result<(), Superseded> {
+    pub(crate) fn initialize_from_snapshot(&mut self, known: RestoredState) -> Result<(), Superseded> {
         let RestoredState {
             at,
             outbound,
@@ -125,6 +125,7 @@ impl ClientSessions {
         let header = event.header();
         self.exchange.last_event = header.outbound;
         self.used_ids.handle_event(event)?;
+        self.note_slice(now, event);
         let index = self.clients.by_session.get(&header.recipient()).copied();
         if let Some(index) = index {
             self.clients[index].core.delivery.note_event(event.cause().seq, header.report);

@@ -244,7 +244,7 @@ impl ClientSessions {
     /// Returns the reason if the client cannot log on now.
     fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<LogonObstacle> {
         if self.clients[index].core.delivery.latest() >= self.config.max_report && !resets {
-            return Some(Lasting(super::logouts::NUMBERS_USED_UP.to_owned()));
+            return Some(Lasting(super::logouts::REPORT_NUMBERS_EXHAUSTED.to_owned()));
         }
         let is_mismatched = self.exchange.is_open && self.contradicts_log(index);
         let is_alive = |received: &Nanos| now.since(*received) < GATEWAY_TIMEOUT;

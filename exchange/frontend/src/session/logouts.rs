@@ -20,10 +20,10 @@ const DRAINED: &str =
 const SHUTDOWN: &str = "the gateway is shutting down";
 
 /// How long a pending logout waits for the responses to the client's outstanding requests.
-const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
+const RESPONSE_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 /// Why a client is logged out at [`wire::ReportSeq::LIMIT`].
-pub(super) const NUMBERS_USED_UP: &str = "this session has used up its report numbers: log on again, in FIX with ResetSeqNumFlag(141)=Y, \
+pub(super) const REPORT_NUMBERS_EXHAUSTED: &str = "this session has used up its report numbers: log on again, in FIX with ResetSeqNumFlag(141)=Y, \
                                           and from rules 6 on they begin at 1";
 
 impl ClientSessions {
@@ -33,7 +33,7 @@ impl ClientSessions {
     pub(super) fn enforce_report_limit(&mut self, now: Nanos, index: usize) {
         let delivery = &self.clients[index].core.delivery;
         if delivery.latest() >= self.config.max_report && delivery.delivered() >= delivery.latest() {
-            self.begin_logout(now, index, NUMBERS_USED_UP);
+            self.begin_logout(now, index, REPORT_NUMBERS_EXHAUSTED);
         }
     }
 
@@ -52,7 +52,7 @@ impl ClientSessions {
         let unprocessed =
             connection.pending_logout.take().map(|pending| pending.unprocessed).unwrap_or_default();
         connection.pending_logout =
-            Some(PendingLogout { text, deadline: now.saturating_add(ANSWER_TIMEOUT), unprocessed });
+            Some(PendingLogout { text, deadline: now.saturating_add(RESPONSE_TIMEOUT), unprocessed });
         self.work.pending_logouts.insert(index);
     }
 
@@ -184,7 +184,7 @@ impl ClientSessions {
     }
 
     /// Logs out a client that has stopped reading, so that cancel on disconnect protects it.
-    pub(super) fn end_stalled(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+    pub(super) fn log_out_stalled(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &self.clients[index];
         if let Some((deadline, connection)) = client.stall_deadline().zip(client.core.connection_id())
             && deadline <= now

@@ -33,6 +33,7 @@ mod logons;
 mod logouts;
 mod quotas;
 mod requests;
+mod slices;
 mod subscriptions;
 mod work;
 
@@ -272,7 +273,8 @@ impl ClientSessions {
     /// Runs expired timers, flushes queued output and retries commands that could not be sent. Returns the
     /// number of work items done.
     pub fn handle_time(&mut self, now: Nanos, out: Out<'_>) -> usize {
-        let mut work = self.continue_held(now, out) + self.continue_resends(now, out);
+        let mut work =
+            self.continue_held(now, out) + self.continue_resends(now, out) + self.request_slice(now, out);
         while let Some(index) = self.work.next_with_outputs() {
             self.process_outputs(now, index, out);
             work += 1;
@@ -281,7 +283,7 @@ impl ClientSessions {
             work += 1;
             self.give_up_logon(now, index);
             self.end_hours(now, index);
-            self.end_stalled(now, index, out);
+            self.log_out_stalled(now, index, out);
             self.clients[index].handle_timeout(now);
             self.process_outputs(now, index, out);
         }

@@ -6,12 +6,13 @@ use archive::ReportRange;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use wire::command::CancelOrder;
+use wire::extra::NextSlice;
 use wire::{AttachmentBuffer, Nanos, Outbound};
 
 /// Records whether a session is already in the output queue and the timer heap, so that not every message
 /// adds an entry.
 #[derive(Clone, Copy, Default)]
-struct Places {
+struct QueueMembership {
     has_outputs: bool,
     timer: Option<Nanos>,
 }
@@ -19,7 +20,7 @@ struct Places {
 /// The pending work of all sessions, which are identified by index.
 #[derive(Default)]
 pub(super) struct WorkQueues {
-    places: Vec<Places>,
+    places: Vec<QueueMembership>,
     outputs: Vec<usize>,
     timers: BinaryHeap<Reverse<(Nanos, usize)>>,
     /// Sessions that continue a resend in the next duty cycle.
@@ -37,11 +38,13 @@ pub(super) struct WorkQueues {
     pub(super) deferred: Vec<(CancelOrder, RequestIds, AttachmentBuffer)>,
     /// Ranges of missed events to fetch, each with the number of the latest event when the gap was found.
     pub(super) missing_events: Vec<(ReportRange, Outbound)>,
+    /// When to ask for the next slice of a large mass cancel.
+    pub(super) next_slice: Option<(Nanos, NextSlice)>,
 }
 
 impl WorkQueues {
     pub(super) fn add_session(&mut self) {
-        self.places.push(Places::default());
+        self.places.push(QueueMembership::default());
     }
 
     /// Schedules the session's output for processing in this duty cycle.
@@ -80,7 +83,8 @@ impl WorkQueues {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
-        self.timers.peek().map(|Reverse((due, _))| *due).into_iter().chain(self.held.next_deadline()).min()
+        let timer = self.timers.peek().map(|Reverse((due, _))| *due);
+        [timer, self.held.next_deadline(), self.next_slice.map(|(due, _)| due)].into_iter().flatten().min()
     }
 
     /// Whether no work is pending, apart from timers and held requests.

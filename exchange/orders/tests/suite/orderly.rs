@@ -114,7 +114,7 @@ impl Market {
 
     /// Checks the events of the last command.
     fn follow(&mut self) {
-        let (shown, mut reference) = (self.shown(), self.last_price);
+        let (mut shown, mut reference) = (self.shown(), self.last_price);
         let (mut uncrossed, mut has_ended) = (None, false);
         for bytes in self.venue.replica.events() {
             let mut bytes = bytes.to_vec();
@@ -167,6 +167,12 @@ impl Market {
                 _ => {}
             }
             self.books.apply(&event).unwrap();
+            // A command that ends an auction first reports what is left of a large mass cancel.
+            if !has_ended
+                && matches!(event.data(), Ok(EventData::Cancelled(gone)) if gone.reason == CancelReason::MassCancel)
+            {
+                shown = self.shown();
+            }
         }
         if has_ended {
             assert_eq!(uncrossed, shown, "the auction is what was shown last");

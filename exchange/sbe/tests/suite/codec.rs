@@ -24,12 +24,12 @@ fn with_length(mut bytes: Vec<u8>) -> Vec<u8> {
 #[test]
 fn the_manual_has_the_schema() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/binary-kit/lockstep.xml");
-    if std::env::var_os("UPDATE_SCHEMA").is_some() {
+    if std::env::var_os("LOCKSTEP_WRITE").is_some() {
         std::fs::write(path, sbe::schema()).unwrap();
     }
     assert!(
         std::fs::read_to_string(path).unwrap() == sbe::schema(),
-        "run this test with UPDATE_SCHEMA=1, and review the difference"
+        "run scripts/generate, and review the difference"
     );
 }
 

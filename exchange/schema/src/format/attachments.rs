@@ -50,6 +50,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::KeepPhases).is_some() {
         f.write_str("; phases are kept")?;
     }
+    if attached.get(AttachmentKind::EndOfSlice).is_some() {
+        f.write_str("; more cancellations follow")?;
+    }
     if let Some(ConfirmedReport(report)) = attached.value() {
         write!(f, "; the client has read report {report}")?;
     }

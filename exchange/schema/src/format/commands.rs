@@ -387,6 +387,9 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
         AnyCommand::Extra(ExtraCommand::RecallIds(body)) => {
             write!(f, "recall ids: for session {}", { body.session })
         }
+        AnyCommand::Extra(ExtraCommand::NextSlice(body)) => {
+            write!(f, "next slice of cancellations: after that of command {}", { body.after })
+        }
         AnyCommand::Extra(ExtraCommand::MassQuote(body)) => super::quotes::command(f, body),
         AnyCommand::Extra(ExtraCommand::SetLedgerRights(body)) => write!(
             f,

@@ -5,7 +5,7 @@ use cluster::{AdminCommand, SignedInstruction};
 use node::Supplement;
 use std::io::Write;
 use wire::customers::Receipt;
-use wire::{Nanos, Rules};
+use wire::{Command, Event, EventData, Frame, Nanos, Rules};
 
 /// How long to wait for the active rules version, which engines report about twice a second.
 const RULES_TIMEOUT: Nanos = Nanos::SECOND;
@@ -67,7 +67,22 @@ impl ExchangeClient for InstructionClient {
     }
 
     fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()> {
-        let executed = self.execute(signed)?;
+        let mut executed = self.execute(signed)?;
+        // A large mass cancel is reported in slices, and its result comes with the last one.
+        if let Ok(&Command::MassCancelFor(&asked)) = Frame::read(&executed.frame)?.command().as_ref() {
+            let is_result = |event: &Event<'_>| match event.data() {
+                Ok(EventData::MassCancelledFor(done)) => {
+                    (done.scope, done.subject, done.act) == (asked.scope, asked.subject, asked.act)
+                }
+                _ => false,
+            };
+            let is_rejection =
+                |event: &Event<'_>| matches!(event.data(), Ok(EventData::AdministrationRefused(_)));
+            let mut events = executed.events.iter().filter_map(|bytes| Event::read_verified(bytes).ok());
+            if !events.any(|event| is_result(&event) || is_rejection(&event)) {
+                self.add_later_result(&mut executed, is_result)?;
+            }
+        }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)
     }
 }

@@ -13,7 +13,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, L
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use std::fmt::Write as _;
+use maud::{DOCTYPE, html};
 
 const SECURITY: [(HeaderName, &str); 3] = [
     (CONTENT_SECURITY_POLICY, "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
@@ -117,10 +117,6 @@ enum Arrival {
     Finished,
 }
 
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
-}
-
 /// Renders the buyer's status page. It reloads itself, without JavaScript, until the outcome is known.
 fn page(app: &App, checkout: &Checkout, arrival: Arrival) -> Response {
     let is_paid = checkout.accepted.is_some()
@@ -146,29 +142,34 @@ fn page(app: &App, checkout: &Checkout, arrival: Arrival) -> Response {
     let pay = app.links.to_pay(checkout);
     let secret = pay.split_once('?').map_or("", |(_, query)| query);
     let refresh = match arrival {
-        _ if !reloads => String::new(),
-        Arrival::Finished => format!("<meta http-equiv=refresh content=\"2; url=?waiting&amp;{secret}\">"),
-        Arrival::ToPay | Arrival::Back => "<meta http-equiv=refresh content=2>".to_owned(),
+        Arrival::Finished => format!("2; url=?waiting&{secret}"),
+        Arrival::ToPay | Arrival::Back => "2".to_owned(),
     };
-    let (mut links, visit) = (String::new(), &checkout.visit);
-    if is_open && arrival != Arrival::ToPay {
-        let label = if reloads { "Not paid yet? Pay now" } else { "Pay now" };
-        let _ = write!(links, "<p><a href=\"{}\">{label}</a></p>", escape(&pay));
-    }
+    let visit = &checkout.visit;
     let shop = if checkout.has_payment() {
         [&visit.return_url, &visit.cancel_url]
     } else {
         [&visit.cancel_url, &visit.return_url]
     };
-    if let Some(shop) = shop.into_iter().flatten().next() {
-        let _ = write!(links, "<p><a href=\"{}\">Back to the shop</a></p>", escape(shop));
-    }
-    let total = checkout.total().to_text(checkout.currency);
-    let html = format!(
-        "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\">{refresh}<title>{title}</title>\
-         <style>body{{font:1.1rem system-ui;max-width:30rem;margin:15vh auto;padding:0 1rem}}</style>\
-         <main><h1>{title}</h1><p>{text}</p><p>{total} {}</p>{links}</main></html>",
-        checkout.currency
-    );
-    (StatusCode::OK, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], html).into_response()
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            meta charset="utf-8";
+            meta name="viewport" content="width=device-width";
+            @if reloads { meta http-equiv="refresh" content=(refresh); }
+            title { (title) }
+            style { "body{font:1.1rem system-ui;max-width:30rem;margin:15vh auto;padding:0 1rem}" }
+            main {
+                h1 { (title) }
+                p { (text) }
+                p { (checkout.total().to_text(checkout.currency)) " " (checkout.currency) }
+                @if is_open && arrival != Arrival::ToPay {
+                    p { a href=(pay) { @if reloads { "Not paid yet? " } "Pay now" } }
+                }
+                @if let Some(shop) = shop.into_iter().flatten().next() { p { a href=(shop) { "Back to the shop" } } }
+            }
+        }
+    };
+    (StatusCode::OK, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], page.into_string())
+        .into_response()
 }

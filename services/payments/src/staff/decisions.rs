@@ -1,9 +1,9 @@
 //! Debts and their write-offs, and the forms by which finance decides about a dispute.
 
 use super::access::Role;
-use super::html::{money, table, text};
+use super::html::{hidden, money, table};
 use super::payments::moment;
-use super::{Failure, Form, Pages, Visitor, encode, field, reason, redirect};
+use super::{Failure, Form, Pages, Visitor, encode, field, reason, redirect, statements};
 use crate::bookings::Author;
 use crate::database::{Connection, debtors};
 use crate::decisions::{self, DisputeDecision};
@@ -13,14 +13,18 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-fn form(visitor: &Visitor, action: &str, fields: &str, button: &str) -> String {
-    format!(
-        "<form class=act method=post action=\"{action}\">{}{fields}\
-         <label class=wide>Reason<input name=reason required maxlength=400></label><button>{button}</button></form>",
-        visitor.hidden()
-    )
+fn form(visitor: &Visitor, action: &str, fields: &Markup, button: &str) -> Markup {
+    html! {
+        form.act method="post" action=(action) {
+            (visitor.token())
+            (fields)
+            label.wide { "Reason" input name="reason" required maxlength="400"; }
+            button { (button) }
+        }
+    }
 }
 
 /// Authorizes a finance form, stores its decision through `work`, and redirects to `next`.
@@ -43,27 +47,30 @@ async fn decide(
 pub(super) async fn debts(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {
     visitor.require(Role::Finance, "/debts")?;
     let row = |debt: &Debtor| {
-        let (account, currency, owed) =
-            (text(&debt.account), debt.currency, debt.owed.to_text(debt.currency));
-        let fields = format!(
-            "<input type=hidden name=account value=\"{account}\"><input type=hidden name=currency value={currency}>\
-             <label>Amount<input name=amount value=\"{owed}\" required inputmode=decimal></label>"
-        );
+        let currency = debt.currency;
+        let fields = html! {
+            (hidden("account", &debt.account))
+            (hidden("currency", currency))
+            label { "Amount" input name="amount" value=(debt.owed.to_text(currency)) required inputmode="decimal"; }
+        };
         let action = match &debt.write_off {
-            Some((amount, _)) => format!("{} are being written off", money(*amount, currency)),
+            Some((amount, _)) => html! { (money(*amount, currency)) " are being written off" },
             None => form(&visitor, "/debts/write-off", &fields, "Write off"),
         };
-        let statement = format!(
-            "<a href=\"/statement?account={}&amp;currency={currency}\">{account}</a>",
-            encode(&debt.account)
-        );
-        vec![moment(debt.since), statement, money(debt.owed, currency), action]
+        vec![
+            moment(debt.since),
+            statements::link_to(&debt.account, currency),
+            money(debt.owed, currency),
+            action,
+        ]
     };
     let rows: Vec<_> = pages.0.reader.run(debtors::list).await?.iter().map(row).collect();
-    let content = if rows.is_empty() {
-        "<p class=good>Nobody owes money.</p>".to_owned()
-    } else {
-        table(&["Since (UTC)", "Seller", "Debt", ""], &rows)
+    let content = html! {
+        @if rows.is_empty() {
+            p.good { "Nobody owes money." }
+        } @else {
+            (table(&["Since (UTC)", "Seller", "Debt", ""], &rows))
+        }
     };
     Ok(visitor.page("Debts", "/debts", &content))
 }
@@ -82,32 +89,22 @@ pub(super) async fn write_off(
 }
 
 /// The forms that apply to a dispute.
-pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> String {
-    let mut html = String::new();
+pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> Markup {
     if visitor.require(Role::Finance, "/debts").is_err() {
-        return html;
+        return Markup::default();
     }
     let action = format!("/disputes/{}/decide", encode(&dispute.id));
-    if dispute.needs_returned_amount() {
-        let fields = format!(
-            "<label>Returned in all, in {}<input name=returned required inputmode=decimal></label>",
-            dispute.currency
-        );
-        html += &form(visitor, &action, &fields, "Give back");
-    }
     let orders: BTreeSet<_> =
         dispute.parts.iter().filter(|part| !part.is_unowned()).map(|part| &part.order).collect();
-    if orders.len() > 1 {
-        let options: String =
-            orders.iter().map(|order| format!("<option>{}</option>", text(order))).collect();
-        html += &form(
-            visitor,
-            &action,
-            &format!("<label>Order<select name=order>{options}</select></label>"),
-            "Assign to this order",
-        );
+    let returned = html! {
+        label { "Returned in all, in " (dispute.currency) input name="returned" required inputmode="decimal"; }
+    };
+    let order =
+        html! { label { "Order" select name="order" { @for order in &orders { option { (order) } } } } };
+    html! {
+        @if dispute.needs_returned_amount() { (form(visitor, &action, &returned, "Give back")) }
+        @if orders.len() > 1 { (form(visitor, &action, &order, "Assign to this order")) }
     }
-    html
 }
 
 pub(super) async fn dispute(

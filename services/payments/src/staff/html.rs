@@ -1,4 +1,5 @@
-//! HTML helpers, without a template engine. All untrusted text must pass through [`text`], which escapes it.
+//! The layout of a page, and the elements that several pages share. Pages are built with `maud`, which escapes
+//! everything that is not already [`Markup`].
 
 use super::access::{Member, Role};
 use crate::money::{Amount, Currency};
@@ -7,7 +8,8 @@ use axum::http::header::{
 };
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use std::fmt::{self, Display};
+use maud::{DOCTYPE, Markup, html};
+use std::fmt::Display;
 
 /// Security headers that forbid scripts, third-party resources and framing.
 const SECURITY: [(HeaderName, &str); 4] = [
@@ -39,71 +41,47 @@ const PAGES: [(&str, &str, Role); 12] = [
 /// The opening tag of a rendered amount. `table` looks for it to right-align amount columns.
 const AMOUNT: &str = "<span class=\"number amount\">";
 
-/// Displays a value HTML-escaped, which is safe between tags and in quoted attributes.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Text<T>(T);
-
-/// Wraps a value so that it is HTML-escaped when formatted.
-pub(super) fn text<T: Display>(value: T) -> Text<T> {
-    Text(value)
+/// A value as plain text, such as the content of a table's cell.
+pub(super) fn text(value: impl Display) -> Markup {
+    html! { (value) }
 }
 
-impl<T: Display> Display for Text<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        struct Escape<'a, 'b>(&'a mut fmt::Formatter<'b>);
-        impl fmt::Write for Escape<'_, '_> {
-            fn write_str(&mut self, text: &str) -> fmt::Result {
-                for character in text.chars() {
-                    match character {
-                        '&' => self.0.write_str("&amp;")?,
-                        '<' => self.0.write_str("&lt;")?,
-                        '>' => self.0.write_str("&gt;")?,
-                        '"' => self.0.write_str("&quot;")?,
-                        '\'' => self.0.write_str("&#39;")?,
-                        // Bidirectional control characters could reorder the surrounding text.
-                        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => self.0.write_str("\u{fffd}")?,
-                        other => fmt::Write::write_char(self.0, other)?,
-                    }
+/// The navigation of a logged-in member. `here` is the current page's path, and `token` the hidden input with
+/// the CSRF token.
+pub(super) fn navigation(member: &Member, here: &str, token: &Markup) -> Markup {
+    html! {
+        nav {
+            @for (path, name, role) in PAGES {
+                @if member.role >= role && may_open(member, path) {
+                    a href=(path) aria-current=[(path == here).then_some("page")] { (name) }
                 }
-                Ok(())
             }
+            form method="post" action="/logout" { (token) button { "Log out " (member.name) } }
         }
-        fmt::write(&mut Escape(f), format_args!("{}", self.0))
     }
 }
 
-/// A page with this title and content. The navigation shows where `member` may go.
-pub(super) fn page(title: &str, member: Option<&Member>, here: &str, form: &str, content: &str) -> Response {
-    page_with(StatusCode::OK, title, member, here, form, content)
+/// Renders a full page with the given HTTP status.
+pub(super) fn page(status: StatusCode, title: &str, navigation: &Markup, content: &Markup) -> Response {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width,initial-scale=1";
+                title { (title) }
+                link rel="stylesheet" href="/style.css";
+            }
+            body { (navigation) main { h1 { (title) } (content) } }
+        }
+    };
+    let page = without_direction_controls(&page.into_string());
+    (status, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], page).into_response()
 }
 
-/// Renders a full page, including the navigation, with the given HTTP status.
-pub(super) fn page_with(
-    status: StatusCode,
-    title: &str,
-    member: Option<&Member>,
-    here: &str,
-    form: &str,
-    content: &str,
-) -> Response {
-    let mut navigation = String::new();
-    if let Some(member) = member {
-        let links = PAGES.iter().filter(|(path, _, role)| member.role >= *role && may_open(member, path));
-        for (path, name, _) in links {
-            let current = if *path == here { " aria-current=page" } else { "" };
-            navigation += &format!("<a href=\"{path}\"{current}>{name}</a>");
-        }
-        navigation = format!(
-            "<nav>{navigation}<form method=post action=\"/logout\">{form}<button>Log out {}</button></form></nav>",
-            text(&member.name)
-        );
-    }
-    let html = format!(
-        "<!doctype html><html lang=en><head><meta charset=utf-8><meta name=viewport content=\"width=device-width,initial-scale=1\">\
-         <title>{0}</title><link rel=stylesheet href=\"/style.css\"></head><body>{navigation}<main><h1>{0}</h1>{content}</main></body></html>",
-        text(title)
-    );
-    (status, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], html).into_response()
+/// Replaces bidirectional control characters, with which a customer's text could reorder the text around it.
+fn without_direction_controls(page: &str) -> String {
+    page.replace(|it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'), "\u{fffd}")
 }
 
 /// Whether `member` may open `path`. Members restricted to certain sellers cannot open pages that cover all
@@ -123,45 +101,49 @@ pub(super) fn file(name: &str, content: impl Into<axum::body::Body>) -> Response
     (SECURITY, headers, content.into()).into_response()
 }
 
-/// Renders a table from cells that are already HTML. On narrow screens each row becomes a block, labelled
-/// with the column names.
-pub(super) fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
-    let heading = |(column, name): (usize, &&str)| {
-        let is_amount = rows.iter().any(|row| row.get(column).is_some_and(|cell| cell.starts_with(AMOUNT)));
-        format!("<th scope=col{}>{}</th>", if is_amount { " class=amounts" } else { "" }, text(name))
-    };
-    let head: String = columns.iter().enumerate().map(heading).collect();
-    let row = |row: &Vec<String>| {
-        let cell = |(name, cell): (&&str, &String)| format!("<td data-label=\"{}\">{cell}</td>", text(name));
-        format!("<tr>{}</tr>", columns.iter().zip(row).map(cell).collect::<String>())
-    };
-    format!(
-        "<table><thead><tr>{head}</tr></thead><tbody>{}</tbody></table>",
-        rows.iter().map(row).collect::<String>()
-    )
+/// Renders a table. On narrow screens each row becomes a block, labelled with the column names.
+pub(super) fn table(columns: &[&str], rows: &[Vec<Markup>]) -> Markup {
+    let has_amounts =
+        |column: usize| rows.iter().any(|row| row.get(column).is_some_and(|cell| cell.0.starts_with(AMOUNT)));
+    html! {
+        table {
+            thead { tr {
+                @for (column, name) in columns.iter().enumerate() {
+                    th scope="col" class=[has_amounts(column).then_some("amounts")] { (name) }
+                }
+            } }
+            tbody {
+                @for row in rows {
+                    tr { @for (name, cell) in columns.iter().zip(row) { td data-label=(name) { (cell) } } }
+                }
+            }
+        }
+    }
 }
 
 /// An amount with its currency.
-pub(super) fn money(amount: Amount, currency: Currency) -> String {
-    format!("{AMOUNT}{} {currency}</span>", amount.to_text(currency))
+pub(super) fn money(amount: Amount, currency: Currency) -> Markup {
+    html! { span.number.amount { (amount.to_text(currency)) " " (currency) } }
 }
 
 /// The name of a state or kind, such as `EVIDENCE_DUE`, in words.
 pub(super) fn words_of(name: &str) -> String {
-    text(name.to_lowercase().replace('_', " ").replace("pay out", "pay-out")).to_string()
+    name.to_lowercase().replace('_', " ").replace("pay out", "pay-out")
 }
 
 /// A message that something went wrong.
-pub(super) fn alert(message: impl Display) -> String {
-    format!("<p class=\"note bad\" role=alert>{}</p>", text(message))
+pub(super) fn alert(message: impl Display) -> Markup {
+    html! { p.note.bad role="alert" { (message) } }
 }
 
-/// Renders a definition list from labels and HTML values, skipping labels without a value.
-pub(super) fn facts(facts: &[(&str, Option<String>)]) -> String {
-    let fact = |(name, value): &(&str, Option<String>)| {
-        Some(format!("<dt>{}</dt><dd>{}</dd>", text(name), value.as_ref()?))
-    };
-    format!("<dl>{}</dl>", facts.iter().filter_map(fact).collect::<String>())
+/// Renders a definition list, skipping labels without a value.
+pub(super) fn facts(facts: &[(&str, Option<Markup>)]) -> Markup {
+    html! { dl { @for (name, value) in facts { @if let Some(value) = value { dt { (name) } dd { (value) } } } } }
+}
+
+/// A hidden field of a form.
+pub(super) fn hidden(name: &str, value: impl Display) -> Markup {
+    html! { input type="hidden" name=(name) value=(value); }
 }
 
 /// Serves the stylesheet. Its colours have a contrast ratio of at least 4.5 in both light and dark mode.
@@ -176,11 +158,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_never_becomes_a_tag_or_leaves_an_attribute() {
-        let hostile = "<script>alert('1')</script>\" onload=\"x & y\u{202e}";
-        let escaped = text(hostile).to_string();
-        assert!(!escaped.contains(['<', '>', '"', '\'', '\u{202e}']), "{escaped}");
-        assert!(escaped.starts_with("&lt;script&gt;alert(&#39;1&#39;)") && escaped.contains("x &amp; y"));
-        assert_eq!(text(12).to_string(), "12");
+    fn a_column_of_amounts_is_aligned_as_such() {
+        let row = vec![text("a"), money(Amount::default(), Currency::from_code("EUR").expect("a currency"))];
+        let table = table(&["Seller", "Amount"], &[row]).into_string();
+        assert!(table.contains("<th scope=\"col\">Seller") && table.contains("\"amounts\""), "{table}");
+    }
+
+    #[test]
+    fn text_cannot_reorder_its_surroundings() {
+        assert_eq!(without_direction_controls("a\u{202e}b\u{2066}"), "a\u{fffd}b\u{fffd}");
     }
 }

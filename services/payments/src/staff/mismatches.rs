@@ -1,7 +1,7 @@
 //! Mismatches, and the manual bookings that close them.
 
 use super::access::Role;
-use super::html::{facts, money, table, text};
+use super::html::{facts, hidden, money, table, text};
 use super::payments::{PAGE, link, moment, typed_amount};
 use super::{Failure, Form, Pages, Visitor, encode, field, form_of, reason, redirect, words};
 use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft, OWN_STATEMENT, sending};
@@ -16,6 +16,7 @@ use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::{Markup, html};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
@@ -47,73 +48,82 @@ fn cursor(query: &Form) -> Option<(Time, String)> {
 }
 
 /// Renders a link to the page after the row `last`, if the current page is full.
-fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> String {
-    let link =
-        |(at, id)| format!("<p><a href=\"{path}?after={}\">More</a></p>", encode(&format!("{at}_{id}")));
-    last.filter(|_| count == PAGE as usize).map(link).unwrap_or_default()
+fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> Markup {
+    html! {
+        @if let Some((at, id)) = last.filter(|_| count == PAGE as usize) {
+            p { a href={ (path) "?after=" (encode(&format!("{at}_{id}"))) } { "More" } }
+        }
+    }
 }
 
 /// A link to the payment, pay-out or dispute that a ledger's entry belongs to.
-fn known_link(known: &str) -> String {
+fn known_link(known: &str) -> Markup {
     let (kind, id) = match Subject::of(known) {
-        Subject::Checkout(id) => return format!("payment {}", link(id)),
+        Subject::Checkout(id) => return html! { "payment " (link(id)) },
         Subject::PayOut(id) => ("pay-out", id),
         Subject::Dispute(id) => ("dispute", id),
     };
-    format!("{kind} <a href=\"/{kind}s/{}\">{}</a>", encode(id), text(id))
+    html! { (kind) " " a href={ "/" (kind) "s/" (encode(id)) } { (id) } }
 }
 
-fn article(mismatch: &StoredMismatch, suggested: &Draft, hidden: &str) -> String {
-    let amount = |amount: Option<Amount>| {
-        amount.map_or("nothing".to_owned(), |amount| money(amount, mismatch.currency))
-    };
-    let place = if mismatch.statement.is_empty() {
-        String::new()
-    } else {
-        format!(" in {}", text(&mismatch.statement))
+fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Markup) -> Markup {
+    let amount =
+        |amount: Option<Amount>| amount.map_or(text("nothing"), |amount| money(amount, mismatch.currency));
+    let amounts = html! {
+        (amount(mismatch.in_ledger)) " here, " (amount(mismatch.in_file))
+        @if !mismatch.statement.is_empty() { " in " (mismatch.statement) }
     };
     // Mismatches that the service raises itself already include the remedy in their explanation.
     let advice = Some(words::advice(mismatch.class.name())).filter(|_| mismatch.statement != OWN_STATEMENT);
     let facts = facts(&[
-        ("What is wrong", Some(text(sentence(&mismatch.explanation)).to_string())),
-        (
-            "Amounts",
-            Some(format!("{} here, {}{place}", amount(mismatch.in_ledger), amount(mismatch.in_file))),
-        ),
+        ("What is wrong", Some(text(sentence(&mismatch.explanation)))),
+        ("Amounts", Some(amounts)),
         ("Belongs to", mismatch.known.as_deref().map(known_link)),
-        ("To do", advice.map(str::to_owned)),
-        ("Id", Some(text(&mismatch.id).to_string())),
+        ("To do", advice.map(text)),
+        ("Id", Some(text(&mismatch.id))),
     ]);
-    let hidden = format!("{hidden}<input type=hidden name=id value=\"{}\">", text(&mismatch.id));
-    let value = |value: &Option<String>| text(value.as_deref().unwrap_or_default()).to_string();
-    format!(
-        "<article><h2>{} {}</h2>{facts}<details class=action><summary>Book by hand</summary>\
-         <form class=act method=post action=\"/mismatches/book\">{hidden}\
-         <label>From account<input name=from value=\"{}\" list=accounts required maxlength=64></label>\
-         <label>To account<input name=to value=\"{}\" list=accounts required maxlength=64></label>\
-         <label>Amount ({})<input name=amount value=\"{}\" size=10 inputmode=decimal required></label>\
-         <label class=wide>Why (appears on the statements)<input name=reason required maxlength=500></label>\
-         <button class=main>Book and close</button></form></details>\
-         <details class=action><summary>Close without a booking</summary><form class=act method=post action=\"/mismatches/close\">{hidden}\
-         <label class=wide>How it was solved<input name=reason required maxlength=500></label><button>Close</button></form></details></article>",
-        text(&mismatch.date),
-        text(&mismatch.reference),
-        value(&suggested.from),
-        value(&suggested.to),
-        mismatch.currency,
-        value(&suggested.amount),
-    )
+    let hidden = html! { (token) (hidden("id", &mismatch.id)) };
+    let [from, to, amount] =
+        [&suggested.from, &suggested.to, &suggested.amount].map(|it| it.as_deref().unwrap_or_default());
+    html! {
+        article {
+            h2 { (mismatch.date) " " (mismatch.reference) }
+            (facts)
+            details.action {
+                summary { "Book by hand" }
+                form.act method="post" action="/mismatches/book" {
+                    (hidden)
+                    label { "From account" input name="from" value=(from) list="accounts" required maxlength="64"; }
+                    label { "To account" input name="to" value=(to) list="accounts" required maxlength="64"; }
+                    label {
+                        "Amount (" (mismatch.currency) ")"
+                        input name="amount" value=(amount) size="10" inputmode="decimal" required;
+                    }
+                    label.wide { "Why (appears on the statements)" input name="reason" required maxlength="500"; }
+                    button.main { "Book and close" }
+                }
+            }
+            details.action {
+                summary { "Close without a booking" }
+                form.act method="post" action="/mismatches/close" {
+                    (hidden)
+                    label.wide { "How it was solved" input name="reason" required maxlength="500"; }
+                    button { "Close" }
+                }
+            }
+        }
+    }
 }
 
 /// Renders the outcome of the booking that the visitor just made.
-fn outcome(booking: Option<&Booking>) -> String {
-    let Some(booking) = booking else { return String::new() };
+fn outcome(booking: Option<&Booking>) -> Markup {
+    let Some(booking) = booking else { return Markup::default() };
     let (class, role) = match booking.status {
         BookingStatus::Done => ("done", "status"),
         BookingStatus::Pending => ("", "status"),
         BookingStatus::Rejected => ("bad", "alert"),
     };
-    format!("<p class=\"note {class}\" role={role}>{}</p>", text(sentence(&booking.outcome())))
+    html! { p class={ "note " (class) } role=(role) { (sentence(&booking.outcome())) } }
 }
 
 pub(super) async fn list(
@@ -142,28 +152,24 @@ pub(super) async fn list(
         ))
     };
     let (found, is_of_bank, booking, count, compared) = pages.0.reader.run(look).await?;
-    let (hidden, clearing) = (visitor.hidden(), pages.0.app.clearing());
-    let mut content = outcome(booking.as_ref());
-    if count == 0 {
-        content += "<p class=good>Everything is explained.</p>";
-    } else {
-        content += &format!(
-            "<p>{count} to look at. <a href=\"/mismatches.csv\">Download as CSV</a></p>\
-             <datalist id=accounts><option value=\"{}\"><option value=\"{BANK}\"><option value=\"{FEES}\"></datalist>",
-            text(&clearing)
-        );
-    }
-    for mismatch in &found {
-        let suggested = Draft::suggested(mismatch, is_of_bank[&mismatch.statement], &clearing);
-        content += &article(mismatch, &suggested, &hidden);
-    }
-    content += &more("/mismatches", found.len(), found.last().map(|last| (last.found_at, &*last.id)));
-    let last = compared.map_or("never".to_owned(), moment);
-    content += &format!("<p class=muted>Payments and wallet were last compared: {last}</p>");
-    if visitor.may(Role::Operator) {
-        content +=
-            &format!("<form method=post action=\"/compare\">{hidden}<button>Compare now</button></form>");
-    }
+    let (token, clearing) = (visitor.token(), pages.0.app.clearing());
+    let content = html! {
+        (outcome(booking.as_ref()))
+        @if count == 0 {
+            p.good { "Everything is explained." }
+        } @else {
+            p { (count) " to look at. " a href="/mismatches.csv" { "Download as CSV" } }
+            datalist #accounts { @for account in [&*clearing, BANK, FEES] { option value=(account) {} } }
+        }
+        @for mismatch in &found {
+            (article(mismatch, &Draft::suggested(mismatch, is_of_bank[&mismatch.statement], &clearing), &token))
+        }
+        (more("/mismatches", found.len(), found.last().map(|last| (last.found_at, &*last.id))))
+        p.muted { "Payments and wallet were last compared: " (compared.map_or(text("never"), moment)) }
+        @if visitor.may(Role::Operator) {
+            form method="post" action="/compare" { (token) button { "Compare now" } }
+        }
+    };
     Ok(visitor.page("Mismatches", "/mismatches", &content))
 }
 
@@ -236,33 +242,38 @@ pub(super) async fn compare(
     Ok(redirect("/mismatches"))
 }
 
-fn booking_row(booking: &Booking, is_in_effect: bool, hidden: &str) -> Vec<String> {
+fn booking_row(booking: &Booking, is_in_effect: bool, token: &Markup) -> Vec<Markup> {
     let state = match (booking.status, &booking.reverses) {
-        (BookingStatus::Pending, _) => "<span class=wait>waits for the wallet</span>".to_owned(),
+        (BookingStatus::Pending, _) => html! { span.wait { "waits for the wallet" } },
         (BookingStatus::Rejected, _) => {
-            format!(
-                "<span class=bad>rejected: {}</span>",
-                text(booking.rejection.as_deref().unwrap_or_default())
-            )
+            html! { span.bad { "rejected: " (booking.rejection.as_deref().unwrap_or_default()) } }
         }
-        (BookingStatus::Done, Some(_)) => "reversal".to_owned(),
-        (BookingStatus::Done, None) if !is_in_effect => "<span class=muted>reversed</span>".to_owned(),
-        (BookingStatus::Done, None) => format!(
-            "<div><span class=good>booked</span><details class=action><summary>Reverse</summary>\
-             <form class=act method=post action=\"/bookings/reverse\">{hidden}<input type=hidden name=id value=\"{}\">\
-             <label>Why<input name=reason required maxlength=500></label><button>Reverse</button></form></details></div>",
-            text(booking.id())
-        ),
+        (BookingStatus::Done, Some(_)) => text("reversal"),
+        (BookingStatus::Done, None) if !is_in_effect => html! { span.muted { "reversed" } },
+        (BookingStatus::Done, None) => html! {
+            div {
+                span.good { "booked" }
+                details.action {
+                    summary { "Reverse" }
+                    form.act method="post" action="/bookings/reverse" {
+                        (token)
+                        (hidden("id", booking.id()))
+                        label { "Why" input name="reason" required maxlength="500"; }
+                        button { "Reverse" }
+                    }
+                }
+            }
+        },
     };
     let transfer = &booking.transfer;
-    let name = |name: &String| format!("<span class=id>{}</span>", text(name));
+    let name = |name: &String| html! { span.id { (name) } };
     vec![
         moment(booking.booked_at),
         name(&transfer.from),
         name(&transfer.to),
         money(transfer.amount, transfer.currency),
         name(&booking.author.name),
-        text(&booking.author.reason).to_string(),
+        text(&booking.author.reason),
         state,
     ]
 }
@@ -273,26 +284,28 @@ pub(super) async fn bookings(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Failure> {
     visitor.require(Role::Finance, "/bookings")?;
-    let (query, hidden) = (form_of(query.unwrap_or_default().as_bytes()), visitor.hidden());
+    let (query, token) = (form_of(query.unwrap_or_default().as_bytes()), visitor.token());
     let look = move |connection: &mut Connection| {
         let after = cursor(&query);
         let found = bookings::list(connection, after.as_ref().map(|(at, id)| (*at, id.as_str())), PAGE)?;
         let mut rows = Vec::new();
         for booking in &found {
             let all = bookings::of_mismatch(connection, &booking.mismatch)?;
-            rows.push(booking_row(booking, bookings::last_in_effect(&all) == Some(booking), &hidden));
+            rows.push(booking_row(booking, bookings::last_in_effect(&all) == Some(booking), &token));
         }
         Ok((found, rows, bookings::load(connection, field(&query, "booking"))?))
     };
     let (found, rows, booking) = pages.0.reader.run(look).await?;
-    let mut content = outcome(booking.as_ref());
-    if rows.is_empty() {
-        content += "<p>Nothing was booked by hand. Bookings are made on the page <a href=\"/mismatches\">Mismatches</a>.</p>";
-    } else {
-        content += &table(&["Time (UTC)", "From", "To", "Amount", "By", "Why", "State"], &rows);
-        content += &more("/bookings", found.len(), found.last().map(|last| (last.booked_at, last.id())));
-        content += "<p><a href=\"/bookings.csv\">Download as CSV</a></p>";
-    }
+    let content = html! {
+        (outcome(booking.as_ref()))
+        @if rows.is_empty() {
+            p { "Nothing was booked by hand. Bookings are made on the page " a href="/mismatches" { "Mismatches" } "." }
+        } @else {
+            (table(&["Time (UTC)", "From", "To", "Amount", "By", "Why", "State"], &rows))
+            (more("/bookings", found.len(), found.last().map(|last| (last.booked_at, last.id()))))
+            p { a href="/bookings.csv" { "Download as CSV" } }
+        }
+    };
     Ok(visitor.page("Manual bookings", "/bookings", &content))
 }
 

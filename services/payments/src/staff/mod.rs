@@ -14,7 +14,7 @@
 //! | `reports` | acceptance rates, and the CSV export of payments |
 //!
 //! # Invariants
-//! - User-supplied text is always escaped.
+//! - User-supplied text is always escaped, because no page marks a string as HTML.
 //! - Every action requires the CSRF token of the member's session, and is recorded with the member's name.
 
 pub mod access;
@@ -45,8 +45,9 @@ use axum::http::{Extensions, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use futures_util::{StreamExt, stream};
-use html::{page, page_with, text};
+use html::{alert, hidden, page};
 use http_common::server::Peer;
+use maud::{Markup, html};
 use reader::Reader;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -157,8 +158,7 @@ pub(crate) fn router(pages: Pages) -> Router {
 
 /// Renders an error page.
 fn error_page(status: StatusCode, title: &str, reason: &str) -> Response {
-    let content = format!("<p>{}</p><p><a href=\"/\">All payments</a></p>", text(reason));
-    page_with(status, title, None, "", "", &content)
+    page(status, title, &Markup::default(), &html! { p { (reason) } p { a href="/" { "All payments" } } })
 }
 
 /// Redirects with 303 See Other, as after a form submission.
@@ -205,16 +205,18 @@ pub(crate) struct Visitor {
 
 impl Visitor {
     /// The hidden input with the CSRF token, which every form must include.
-    fn hidden(&self) -> String {
-        format!("<input type=hidden name=token value=\"{}\">", self.form_token)
+    fn token(&self) -> Markup {
+        hidden("token", &self.form_token)
     }
 
-    fn page(&self, title: &str, here: &str, content: &str) -> Response {
-        let notice = |obstacle| {
-            html::alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}."))
+    fn page(&self, title: &str, here: &str, content: &Markup) -> Response {
+        let content = html! {
+            @if let Some(obstacle) = &self.obstacle {
+                (alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}.")))
+            }
+            (content)
         };
-        let content = self.obstacle.as_ref().map(notice).unwrap_or_default() + content;
-        page(title, Some(&self.member), here, &self.hidden(), &content)
+        page(StatusCode::OK, title, &html::navigation(&self.member, here, &self.token()), &content)
     }
 
     fn may(&self, role: Role) -> bool {
@@ -291,19 +293,16 @@ async fn login_page(RawQuery(query): RawQuery) -> Response {
 }
 
 fn login_form(status: StatusCode, next: &str, note: &str) -> Response {
-    let note = if note.is_empty() {
-        String::new()
-    } else {
-        format!("<p class=\"note bad\" role=alert>{}</p>", text(note))
+    let content = html! {
+        @if !note.is_empty() { (alert(note)) }
+        form.login method="post" action="/login" {
+            (hidden("next", next))
+            label { "Name" input name="name" autocomplete="username" required autofocus; }
+            label { "Password" input name="password" type="password" autocomplete="current-password" required; }
+            button.main { "Log in" }
+        }
     };
-    let content = format!(
-        "{note}<form class=login method=post action=\"/login\"><input type=hidden name=next value=\"{}\">\
-         <label>Name<input name=name autocomplete=username required autofocus></label>\
-         <label>Password<input name=password type=password autocomplete=current-password required></label>\
-         <button class=main>Log in</button></form>",
-        text(next)
-    );
-    page_with(status, "Payments", None, "", "", &content)
+    page(status, "Payments", &Markup::default(), &content)
 }
 
 async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes) -> Response {

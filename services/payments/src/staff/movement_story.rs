@@ -20,6 +20,7 @@ use crate::time::Time;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::{Markup, html};
 
 fn not_found(kind: Kind) -> Failure {
     Failure::new(
@@ -79,8 +80,8 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
     Ok(steps)
 }
 
-fn actions(visitor: &Visitor, movement: &Movement) -> String {
-    let Some(reason) = movement.stopped.clone() else { return String::new() };
+fn actions(visitor: &Visitor, movement: &Movement) -> Markup {
+    let Some(reason) = movement.stopped.clone() else { return Markup::default() };
     let (path, giving_up) = match movement.kind {
         Kind::PayOut => (
             lists::path(movement),
@@ -95,25 +96,23 @@ fn actions(visitor: &Visitor, movement: &Movement) -> String {
     story::actions(visitor, &path, &lists::reason_for(&visitor.member, movement, reason), giving_up)
 }
 
-fn reversal_table(reversals: &[Reversal], currency: Currency) -> String {
-    if reversals.is_empty() {
-        return String::new();
-    }
+fn reversal_table(reversals: &[Reversal], currency: Currency) -> Markup {
     let row = |reversal: &Reversal| {
-        let failure = reversal.failure.as_ref().map(|failure| format!(": {}", text(failure)));
         vec![
             moment(reversal.created_at),
-            text(&reversal.id).to_string(),
+            text(&reversal.id),
             money(reversal.amount, currency),
-            words_of(&reversal.status) + &failure.unwrap_or_default(),
-            text(reversal.provider_id.as_deref().unwrap_or_default()).to_string(),
+            html! { (words_of(&reversal.status)) @if let Some(failure) = &reversal.failure { ": " (failure) } },
+            text(reversal.provider_id.as_deref().unwrap_or_default()),
         ]
     };
-    let rows: Vec<Vec<String>> = reversals.iter().map(row).collect();
-    format!(
-        "<h2>Reversals</h2>{}",
-        table(&["Time (UTC)", "Reversal", "Amount", "State", "Provider's id"], &rows)
-    )
+    let rows: Vec<_> = reversals.iter().map(row).collect();
+    html! {
+        @if !rows.is_empty() {
+            h2 { "Reversals" }
+            (table(&["Time (UTC)", "Reversal", "Amount", "State", "Provider's id"], &rows))
+        }
+    }
 }
 
 pub(super) async fn show(
@@ -133,13 +132,12 @@ pub(super) async fn show(
     let found = pages.0.reader.run(look).await?.filter(|(.., movement)| is_seen(member, movement));
     let (mut steps, reversals, dispute, movement) = found.ok_or_else(|| not_found(kind))?;
     let (is_whole, currency) = (is_whole(member, &movement), movement.currency);
-    let plain = |value: &Option<String>| value.as_ref().map(|value| text(value).to_string());
-    let mut html = actions(&visitor, &movement);
-    html += &facts(&[
+    let plain = |value: &Option<String>| value.as_ref().map(text);
+    let facts = facts(&[
         ("State", Some(lists::state(&movement))),
         ("Amount", Some(lists::amount(member, &movement))),
         ("Fee", movement.fee.filter(|_| is_whole).map(|fee| money(fee, currency))),
-        ("Seller", Some(lists::accounts(member, &movement)).filter(|accounts| !accounts.is_empty())),
+        ("Seller", Some(lists::accounts(member, &movement)).filter(|accounts| !accounts.0.is_empty())),
         ("Destination", plain(&movement.destination)),
         ("Payment", movement.checkout.as_deref().map(link)),
         ("Order", plain(&movement.order)),
@@ -153,33 +151,29 @@ pub(super) async fn show(
         ),
     ]);
     let row = |share: &Share| {
-        let [account, order] = [&share.account, &share.order].map(|name| text(name).to_string());
-        vec![
-            account,
-            order,
-            money(share.amount, currency),
-            money(share.fee, currency),
-            words_of(&share.state),
-        ]
+        let [amount, fee] = [share.amount, share.fee].map(|amount| money(amount, currency));
+        vec![text(&share.account), text(&share.order), amount, fee, text(words_of(&share.state))]
     };
     let shares: Vec<_> =
         movement.shares.iter().filter(|share| member.sees(&share.account)).map(row).collect();
-    if !shares.is_empty() {
-        html +=
-            &format!("<h2>Who pays</h2>{}", table(&["Account", "Order", "Amount", "Fee", "State"], &shares));
-    }
-    html.extend(dispute.map(|dispute| super::decisions::dispute_forms(&visitor, &dispute)));
-    html += &reversal_table(&reversals, currency);
     if !member.sellers.is_empty() {
         // Hide raw responses from members restricted to certain sellers. The provider's lists include other
         // sellers' pay-outs and refunds.
         steps.iter_mut().for_each(|(.., original)| original.clear());
     }
-    // The history shows every seller's amounts, so the member must be allowed to see all of them.
-    if is_whole && !steps.is_empty() {
-        html += &story::timeline(steps);
-    }
-    Ok(visitor.page(&format!("{} {}", section(kind).name, movement.id), "", &html))
+    let content = html! {
+        (actions(&visitor, &movement))
+        (facts)
+        @if !shares.is_empty() {
+            h2 { "Who pays" }
+            (table(&["Account", "Order", "Amount", "Fee", "State"], &shares))
+        }
+        @if let Some(dispute) = &dispute { (super::decisions::dispute_forms(&visitor, dispute)) }
+        (reversal_table(&reversals, currency))
+        // The history shows every seller's amounts, so the member must be allowed to see all of them.
+        @if is_whole && !steps.is_empty() { (story::timeline(steps)) }
+    };
+    Ok(visitor.page(&format!("{} {}", section(kind).name, movement.id), "", &content))
 }
 
 /// Resumes or abandons a dead-lettered pay-out or dispute.

@@ -3,7 +3,7 @@
 use super::access::{Member, Role};
 use super::html::{alert, money, table, text, words_of};
 use super::payments::{self, list_links, moment, search_form, search_of};
-use super::{Failure, Form, Pages, Visitor, encode, field, form_of, movement_story};
+use super::{Failure, Form, Pages, Visitor, encode, field, form_of, movement_story, statements};
 use crate::database::movements::{self, Kind, Movement};
 use crate::database::search::Search;
 use crate::database::{Connection, DatabaseError};
@@ -18,6 +18,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
+use maud::{Markup, html};
 
 /// The section of the staff pages for pay-outs, refunds or disputes.
 #[derive(Clone, Copy, Debug)]
@@ -78,9 +79,8 @@ pub(super) fn path(movement: &Movement) -> String {
     format!("{}/{}", section(movement.kind).path, key.join("/"))
 }
 
-pub(super) fn link(movement: &Movement) -> String {
-    let class = if movement.id.len() <= 28 { " class=id" } else { "" };
-    format!("<a{class} href=\"{}\">{}</a>", path(movement), text(&movement.id))
+pub(super) fn link(movement: &Movement) -> Markup {
+    html! { a class=[(movement.id.len() <= 28).then_some("id")] href=(path(movement)) { (movement.id) } }
 }
 
 /// Whether a staff member may see a pay-out, refund or dispute. A member who is restricted to certain sellers
@@ -106,46 +106,46 @@ pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -
 
 /// Renders the amount of a pay-out, refund or dispute. If it also involves sellers that the staff member may
 /// not see, only the shares of the visible sellers are summed.
-pub(super) fn amount(member: &Member, movement: &Movement) -> String {
+pub(super) fn amount(member: &Member, movement: &Movement) -> Markup {
     if is_whole(member, movement) {
-        return movement.amount.map_or("all of it".to_owned(), |amount| money(amount, movement.currency));
+        return movement.amount.map_or(text("all of it"), |amount| money(amount, movement.currency));
     }
     let own = movement.shares.iter().filter(|share| member.sees(&share.account));
     money(own.map(|share| share.amount).sum::<Amount>(), movement.currency)
 }
 
 /// Links to the statements of the accounts that the member sees.
-pub(super) fn accounts(member: &Member, movement: &Movement) -> String {
-    let link = |account: &String| {
-        let query = format!("account={}&amp;currency={}", encode(account), movement.currency);
-        format!("<a href=\"/statement?{query}\">{}</a>", text(account))
-    };
-    let seen: Vec<String> =
-        movement.accounts.iter().filter(|account| member.sees(account)).map(link).collect();
-    seen.join(", ")
+pub(super) fn accounts(member: &Member, movement: &Movement) -> Markup {
+    html! {
+        @for (index, account) in movement.accounts.iter().filter(|account| member.sees(account)).enumerate() {
+            @if index > 0 { ", " }
+            (statements::link_to(account, movement.currency))
+        }
+    }
 }
 
-pub(super) fn state(movement: &Movement) -> String {
+pub(super) fn state(movement: &Movement) -> Markup {
     let class = match movement.status.as_str() {
         "PAID" | "DONE" | "WON" => "good",
         "FAILED" | "RETURNED" | "LOST" => "bad",
         "REQUESTED" | "PENDING" | "INQUIRY" | "EVIDENCE_DUE" | "UNDER_REVIEW" => "wait",
         _ => "muted",
     };
-    let reversed = movement
-        .reversed
-        .map(|amount| format!(", {} reversed", money(amount, movement.currency)))
-        .unwrap_or_default();
-    let stopped = if movement.stopped.is_some() { ", <span class=bad>stopped</span>" } else { "" };
-    format!("<span><span class={class}>{}</span>{reversed}{stopped}</span>", words_of(&movement.status))
+    html! {
+        span {
+            span class=(class) { (words_of(&movement.status)) }
+            @if let Some(amount) = movement.reversed { ", " (money(amount, movement.currency)) " reversed" }
+            @if movement.stopped.is_some() { ", " span.bad { "stopped" } }
+        }
+    }
 }
 
 /// Renders a dispute's evidence deadline, if evidence is still awaited.
-pub(super) fn evidence_due(movement: &Movement) -> Option<String> {
+pub(super) fn evidence_due(movement: &Movement) -> Option<Markup> {
     movement.evidence_due.filter(|_| matches!(&*movement.status, "EVIDENCE_DUE" | "INQUIRY")).map(moment)
 }
 
-fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &Member) -> String {
+fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &Member) -> Markup {
     let row = |movement: &Movement| {
         let related = movement.checkout.as_deref().map(payments::link);
         vec![
@@ -153,9 +153,7 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
             link(movement),
             amount(member, movement),
             accounts(member, movement),
-            related
-                .or_else(|| movement.destination.as_ref().map(|to| text(to).to_string()))
-                .unwrap_or_default(),
+            related.or_else(|| movement.destination.as_ref().map(text)).unwrap_or_default(),
             state(movement),
             evidence_due(movement).unwrap_or_default(),
         ]
@@ -171,14 +169,17 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
 
 /// Renders one table each for the pay-outs, refunds and disputes in `found`, leaving out those that the staff
 /// member may not see.
-pub(super) fn tables(found: &[Movement], member: &Member) -> String {
-    let of_kind = |kind: Kind| {
-        let mut own =
-            found.iter().filter(|movement| movement.kind == kind && is_seen(member, movement)).peekable();
-        own.peek()?;
-        Some(format!("<h2>{}s</h2>{}", section(kind).name, table_of(kind, own, member)))
-    };
-    Kind::ALL.into_iter().filter_map(of_kind).collect()
+pub(super) fn tables(found: &[Movement], member: &Member) -> Markup {
+    let of_kind =
+        |kind| found.iter().filter(move |movement| movement.kind == kind && is_seen(member, movement));
+    html! {
+        @for kind in Kind::ALL {
+            @if of_kind(kind).next().is_some() {
+                h2 { (section(kind).name) "s" }
+                (table_of(kind, of_kind(kind), member))
+            }
+        }
+    }
 }
 
 /// Finds the pay-outs, refunds and disputes that match a payment search's text.
@@ -211,8 +212,7 @@ async fn list(
         state_names(kind).into_iter().map(|name| (name, words_of(name))).collect();
     let mut states = vec![("", "all")];
     states.extend(names.iter().map(|(name, words)| (*name, words.as_str())).chain([("stopped", "stopped")]));
-    let mut content = search_form(&query, "Any id, or a seller", &states);
-    match search_in(&query, &visitor.member, pages.0.app.now()) {
+    let results = match search_in(&query, &visitor.member, pages.0.app.now()) {
         Ok(search) => {
             let skip = search.skip;
             let found = pages
@@ -220,15 +220,18 @@ async fn list(
                 .reader
                 .run(move |connection| movements::search(connection, kind, &search, None))
                 .await?;
-            content += &if found.is_empty() {
-                format!("<p>No {} was found.</p>", name.to_lowercase())
-            } else {
-                table_of(kind, found.iter(), &visitor.member)
-            };
-            content += &list_links(&visitor, [path, &format!("{path}.csv")], &query, skip, found.len());
+            html! {
+                @if found.is_empty() {
+                    p { "No " (name.to_lowercase()) " was found." }
+                } @else {
+                    (table_of(kind, found.iter(), &visitor.member))
+                }
+                (list_links(&visitor, [path, &format!("{path}.csv")], &query, skip, found.len()))
+            }
         }
-        Err(reason) => content += &alert(reason),
-    }
+        Err(reason) => alert(reason),
+    };
+    let content = html! { (search_form(&query, "Any id, or a seller", &states)) (results) };
     Ok(visitor.page(&format!("{name}s"), path, &content))
 }
 

@@ -2,12 +2,13 @@
 
 use super::access::Member;
 use super::html::{alert, table, text};
-use super::{Failure, Form, Pages, Visitor, encode, form_of, movements};
+use super::{Failure, Form, Pages, Visitor, encode, field, form_of, movements};
 use crate::database::search::{self, Found, Search, WaitsFor};
 use crate::money::Amount;
 use crate::time::Time;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
+use maud::{Markup, html};
 use std::time::Duration;
 
 pub(super) const PAGE: u32 = 50;
@@ -85,18 +86,20 @@ pub(super) fn search_of(query: &Form, member: &Member, now: Time) -> Result<Sear
 }
 
 /// The state of a payment in a word or two.
-fn state(found: &Found) -> &'static str {
+fn state(found: &Found) -> Markup {
     let all = |status: &str| found.orders.iter().all(|order| order.status == status);
-    if found.stopped.is_some() {
-        "<span class=bad>stopped</span>"
-    } else if all("SUCCESS") {
-        "<span class=good>paid</span>"
-    } else if found.is_paid {
-        "<span class=wait>paid, seller not credited yet</span>"
-    } else if all("FAILED") {
-        "<span class=muted>not paid</span>"
-    } else {
-        "waits for the buyer"
+    html! {
+        @if found.stopped.is_some() {
+            span.bad { "stopped" }
+        } @else if all("SUCCESS") {
+            span.good { "paid" }
+        } @else if found.is_paid {
+            span.wait { "paid, seller not credited yet" }
+        } @else if all("FAILED") {
+            span.muted { "not paid" }
+        } @else {
+            "waits for the buyer"
+        }
     }
 }
 
@@ -111,18 +114,17 @@ pub(super) fn buyer(info: &str) -> String {
 }
 
 /// Renders a timestamp to the second, with the full value as a tooltip.
-pub(super) fn moment(time: Time) -> String {
+pub(super) fn moment(time: Time) -> Markup {
     let full = time.to_string();
-    format!("<span class=number title=\"{full}\">{} {}</span>", &full[..10], &full[11..19])
+    html! { span.number title=(full) { (&full[..10]) " " (&full[11..19]) } }
 }
 
-pub(super) fn link(id: &str) -> String {
+pub(super) fn link(id: &str) -> Markup {
     // Only short ids are kept on one line. Long ones may wrap.
-    let class = if id.len() <= 24 { " class=id" } else { "" };
-    format!("<a{class} href=\"/payments/{}\">{}</a>", encode(id), text(id))
+    html! { a class=[(id.len() <= 24).then_some("id")] href={ "/payments/" (encode(id)) } { (id) } }
 }
 
-fn row(found: &Found, member: &Member) -> Vec<String> {
+fn row(found: &Found, member: &Member) -> Vec<Markup> {
     let visible = || found.orders.iter().filter(|order| member.sees(&order.seller));
     let amount: Amount = visible().map(|order| order.amount).sum();
     let mut sellers: Vec<&str> = visible().map(|order| order.seller.as_str()).collect();
@@ -130,43 +132,48 @@ fn row(found: &Found, member: &Member) -> Vec<String> {
     vec![
         moment(found.created_at),
         link(&found.id),
-        format!("<span class=number>{} {}</span>", amount.to_text(found.currency), found.currency),
-        text(buyer(&found.buyer)).to_string(),
-        text(sellers.join(", ")).to_string(),
-        state(found).to_owned(),
+        html! { span.number { (amount.to_text(found.currency)) " " (found.currency) } },
+        text(buyer(&found.buyer)),
+        text(sellers.join(", ")),
+        state(found),
     ]
 }
 
 /// Renders a search form. `label` labels the text field, and `states` lists the state filter's (value, label)
 /// pairs.
-pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) -> String {
-    let field = |name: &str| text(query.get(name).map(String::as_str).unwrap_or_default());
-    let option = |(value, name): &(&str, &str)| {
-        let is_chosen = query.get("state").map(String::as_str).unwrap_or_default() == *value;
-        format!("<option value=\"{value}\"{}>{name}</option>", if is_chosen { " selected" } else { "" })
-    };
-    format!(
-        "<form class=search role=search><label class=wide>{label}<input type=search name=q value=\"{}\"></label>\
-         <label>Amount<input name=amount value=\"{}\" size=10 inputmode=decimal></label>\
-         <label>From<input type=date name=from value=\"{}\"></label><label>Until<input type=date name=until value=\"{}\"></label>\
-         <label>State<select name=state>{}</select></label><button class=main>Search</button></form>",
-        field("q"),
-        field("amount"),
-        field("from"),
-        field("until"),
-        states.iter().map(option).collect::<String>()
-    )
+pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) -> Markup {
+    html! {
+        form.search role="search" {
+            label.wide { (label) input type="search" name="q" value=(field(query, "q")); }
+            label { "Amount" input name="amount" value=(field(query, "amount")) size="10" inputmode="decimal"; }
+            (period_fields(query))
+            label { "State" select name="state" {
+                @for (value, name) in states {
+                    option value=(value) selected[field(query, "state") == *value] { (name) }
+                }
+            } }
+            button.main { "Search" }
+        }
+    }
+}
+
+/// The fields for the first and the last day of a period.
+pub(super) fn period_fields(query: &Form) -> Markup {
+    html! {
+        label { "From" input type="date" name="from" value=(field(query, "from")); }
+        label { "Until" input type="date" name="until" value=(field(query, "until")); }
+    }
 }
 
 /// A link to `path` with the same query, and with another value for one field.
-pub(super) fn query_link(path: &str, query: &Form, changed: &str, value: &str, name: &str) -> String {
+pub(super) fn query_link(path: &str, query: &Form, changed: &str, value: &str, name: &str) -> Markup {
     let mut link = form_urlencoded::Serializer::new(String::new());
     let kept = query
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_str()))
         .filter(|(name, _)| *name != changed);
     link.extend_pairs(kept.chain([(changed, value)]).filter(|(_, value)| !value.is_empty()));
-    format!("<a href=\"{path}?{}\">{name}</a>", text(link.finish()))
+    html! { a href={ (path) "?" (link.finish()) } { (name) } }
 }
 
 /// Renders the pagination links for a page of `count` rows, and a CSV link if the visitor may export.
@@ -176,16 +183,19 @@ pub(super) fn list_links(
     query: &Form,
     skip: u32,
     count: usize,
-) -> String {
+) -> Markup {
     let page = skip / PAGE;
     let link = |page: u32, name: &str| query_link(path, query, "page", &page.to_string(), name);
-    let newer = if page > 0 { link(page - 1, "Newer") } else { String::new() };
-    let older = if count == PAGE as usize { link(page + 1, "Older") } else { String::new() };
-    let mut html = format!("<p>{newer} {older}</p>");
-    if visitor.require(super::Role::Finance, file).is_ok() {
-        html += &format!("<p>{}</p>", query_link(file, query, "page", "", "Download as CSV"));
+    html! {
+        p {
+            @if page > 0 { (link(page - 1, "Newer")) }
+            " "
+            @if count == PAGE as usize { (link(page + 1, "Older")) }
+        }
+        @if visitor.require(super::Role::Finance, file).is_ok() {
+            p { (query_link(file, query, "page", "", "Download as CSV")) }
+        }
     }
-    html
 }
 
 pub(super) async fn list(
@@ -198,10 +208,7 @@ pub(super) async fn list(
     let form = search_form(&query, "Any id, buyer or seller", &STATES);
     let search = match search_of(&query, member, pages.0.app.now()) {
         Ok(search) => search,
-        Err(reason) => {
-            let content = form + &alert(reason);
-            return Ok(visitor.page("Payments", "/", &content));
-        }
+        Err(reason) => return Ok(visitor.page("Payments", "/", &html! { (form) (alert(reason)) })),
     };
     let (skip, is_recent) = (search.skip, search.from.is_some() && !query.contains_key("from"));
     let look = move |connection: &mut crate::database::Connection| {
@@ -210,16 +217,21 @@ pub(super) async fn list(
         Ok((found, others))
     };
     let (found, others) = pages.0.reader.run(look).await?;
-    let rows: Vec<Vec<String>> = found.iter().map(|found| row(found, member)).collect();
-    let mut content = form;
-    if rows.is_empty() {
-        let hint = if is_recent { " in the last 90 days. Set From to look further back" } else { "" };
-        content += &format!("<p>No payment was found{hint}.</p>");
-        content += &movements::tables(&others, member);
-    } else {
-        content += &table(&["Time (UTC)", "Payment", "Amount", "Buyer", "Seller", "State"], &rows);
-    }
-    content += &list_links(&visitor, ["/", "/payments.csv"], &query, skip, rows.len());
+    let rows: Vec<_> = found.iter().map(|found| row(found, member)).collect();
+    let content = html! {
+        (form)
+        @if rows.is_empty() {
+            p {
+                "No payment was found"
+                @if is_recent { " in the last 90 days. Set From to look further back" }
+                "."
+            }
+            (movements::tables(&others, member))
+        } @else {
+            (table(&["Time (UTC)", "Payment", "Amount", "Buyer", "Seller", "State"], &rows))
+        }
+        (list_links(&visitor, ["/", "/payments.csv"], &query, skip, rows.len()))
+    };
     Ok(visitor.page("Payments", "/", &content))
 }
 
@@ -250,19 +262,19 @@ pub(super) async fn slow(State(pages): State<Pages>, visitor: Visitor) -> Result
             WaitsFor::Page => "The provider has not opened a payment page",
             WaitsFor::Bank => "The buyer's bank has not sent the money",
         };
-        vec![link(id), moment(*since), duration(now.since(*since)), what.to_owned()]
+        vec![link(id), moment(*since), text(duration(now.since(*since))), text(what)]
     };
-    let rows: Vec<Vec<String>> = waiting.iter().map(row).collect();
-    let usual = format!(
-        "<p>Usually 95 of 100 sellers have their money {} after the buyer has paid. A payment page opens within {}, and banks pay within {}.</p>",
-        duration(usual),
-        duration(PAGE_TIME),
-        duration(BANK_TIME)
-    );
-    let content = if rows.is_empty() {
-        format!("{usual}<p class=good>No payment takes longer.</p>")
-    } else {
-        format!("{usual}{}", table(&["Payment", "Waits since (UTC)", "For", "What"], &rows))
+    let rows: Vec<_> = waiting.iter().map(row).collect();
+    let content = html! {
+        p {
+            "Usually 95 of 100 sellers have their money " (duration(usual)) " after the buyer has paid. "
+            "A payment page opens within " (duration(PAGE_TIME)) ", and banks pay within " (duration(BANK_TIME)) "."
+        }
+        @if rows.is_empty() {
+            p.good { "No payment takes longer." }
+        } @else {
+            (table(&["Payment", "Waits since (UTC)", "For", "What"], &rows))
+        }
     };
     Ok(visitor.page("Slow payments", "/slow", &content))
 }

@@ -1,7 +1,7 @@
 //! The pages for dead-lettered work and undelivered shop webhooks, and their resend and give-up actions.
 
 use super::access::Role;
-use super::html::{money, table, text};
+use super::html::{hidden, money, table, text};
 use super::payments::{link, moment};
 use super::{Failure, Pages, Visitor, encode, field, movements, reason, redirect};
 use crate::database::movements::{self as found_movements, Kind};
@@ -16,9 +16,14 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::{Markup, html};
 
 /// The maximum number of rows shown per queue.
 const MOST: u32 = 200;
+
+fn resend_form(visitor: &Visitor, path: &str, fields: &Markup) -> Markup {
+    html! { form method="post" action={ (path) "/resend" } { (visitor.token()) (fields) button { "Resend" } } }
+}
 
 pub(super) async fn stopped(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {
     let sellers = visitor.member.sellers.clone();
@@ -29,43 +34,47 @@ pub(super) async fn stopped(State(pages): State<Pages>, visitor: Visitor) -> Res
         Ok((search::search(connection, &search)?, others, debtors::list(connection)?))
     };
     let (payments, others, debts) = pages.0.reader.run(look).await?;
-    let hidden = visitor.hidden();
     let mut rows = Vec::new();
-    let mut add = |at, what: String, reason: &Option<String>, path: &str, fields: &str| {
-        let resend = format!(
-            "<form method=post action=\"{path}/resend\">{hidden}{fields}<button>Resend</button></form>"
-        );
-        rows.push((
-            at,
-            vec![moment(at), what, text(reason.as_deref().unwrap_or_default()).to_string(), resend],
-        ));
+    let mut add = |at, what: Markup, reason: &Option<String>, path: &str, fields: Markup| {
+        let resend = resend_form(&visitor, path, &fields);
+        rows.push((at, vec![moment(at), what, text(reason.as_deref().unwrap_or_default()), resend]));
     };
     for found in &payments {
         let path = format!("/payments/{}", encode(&found.id));
-        add(found.created_at, format!("payment {}", link(&found.id)), &found.stopped, &path, "");
+        add(
+            found.created_at,
+            html! { "payment " (link(&found.id)) },
+            &found.stopped,
+            &path,
+            Markup::default(),
+        );
     }
     for found in &others {
         let what =
-            format!("{} {}", movements::section(found.kind).name.to_lowercase(), movements::link(found));
+            html! { (movements::section(found.kind).name.to_lowercase()) " " (movements::link(found)) };
         let reason =
             found.stopped.clone().map(|reason| movements::reason_for(&visitor.member, found, reason));
-        add(found.created_at, what, &reason, &movements::path(found), "");
+        add(found.created_at, what, &reason, &movements::path(found), Markup::default());
     }
     for debt in
         debts.iter().filter(|debt| debt.progress.stopped.is_some() && visitor.member.sees(&debt.account))
     {
-        let what = format!("debt of {}: {}", text(&debt.account), money(debt.owed, debt.currency));
-        let fields =
-            format!("<input type=hidden name=debt value=\"{}/{}\">", debt.currency, text(&debt.account));
-        add(debt.since, what, &debt.progress.stopped, "/debts", &fields);
+        let what = html! { "debt of " (debt.account) ": " (money(debt.owed, debt.currency)) };
+        let fields = hidden("debt", format!("{}/{}", debt.currency, debt.account));
+        add(debt.since, what, &debt.progress.stopped, "/debts", fields);
     }
     rows.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-    let rows: Vec<Vec<String>> = rows.into_iter().map(|(_, row)| row).collect();
-    let content = if rows.is_empty() {
-        "<p class=good>Nothing waits for a decision.</p>".to_owned()
-    } else {
-        let note = "<p>These do not continue by themselves. Open one to see what happened, or to give it up. A stopped refund is listed as its payment.</p>";
-        format!("{note}{}", table(&["Time (UTC)", "What", "Why", ""], &rows))
+    let rows: Vec<_> = rows.into_iter().map(|(_, row)| row).collect();
+    let content = html! {
+        @if rows.is_empty() {
+            p.good { "Nothing waits for a decision." }
+        } @else {
+            p {
+                "These do not continue by themselves. Open one to see what happened, or to give it up. "
+                "A stopped refund is listed as its payment."
+            }
+            (table(&["Time (UTC)", "What", "Why", ""], &rows))
+        }
     };
     Ok(visitor.page("Stopped", "/stopped", &content))
 }
@@ -147,36 +156,32 @@ pub(super) async fn give_up(
 pub(super) async fn webhooks(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {
     visitor.require(Role::Support, "/webhooks")?;
     let found = pages.0.reader.run(|connection| events::deliveries(connection, None, MOST)).await?;
-    let hidden = visitor.hidden();
     let row = |delivery: &events::Delivery| {
         let state = match (&delivery.stopped, delivery.due) {
-            (Some(_), _) => "<span class=bad>stopped</span>".to_owned(),
-            (None, Some(due)) => format!("again at {}", moment(due)),
-            (None, None) => String::new(),
+            (Some(_), _) => html! { span.bad { "stopped" } },
+            (None, Some(due)) => html! { "again at " (moment(due)) },
+            (None, None) => Markup::default(),
         };
-        let resend = format!(
-            "<form method=post action=\"/webhooks/resend\">{hidden}<input type=hidden name=event value=\"{}\">\
-             <input type=hidden name=url value=\"{}\"><button>Resend</button></form>",
-            text(&delivery.event),
-            text(&delivery.url)
-        );
+        let fields = html! { (hidden("event", &delivery.event)) (hidden("url", &delivery.url)) };
         vec![
             moment(delivery.created_at),
             match delivery.checkout.strip_prefix("pay-out/") {
-                Some(id) => format!("pay-out <a href=\"/pay-outs/{}\">{}</a>", encode(id), text(id)),
+                Some(id) => html! { "pay-out " a href={ "/pay-outs/" (encode(id)) } { (id) } },
                 None => link(&delivery.checkout),
             },
-            text(format!("{} to {} ({})", delivery.kind, delivery.caller, delivery.url)).to_string(),
-            text(&delivery.answer).to_string(),
-            format!("{state}, {} attempts", delivery.attempts),
-            resend,
+            text(format!("{} to {} ({})", delivery.kind, delivery.caller, delivery.url)),
+            text(&delivery.answer),
+            html! { (state) ", " (delivery.attempts) " attempts" },
+            resend_form(&visitor, "/webhooks", &fields),
         ]
     };
-    let rows: Vec<Vec<String>> = found.iter().map(row).collect();
-    let content = if rows.is_empty() {
-        "<p class=good>Shops have taken all webhooks.</p>".to_owned()
-    } else {
-        table(&["Time (UTC)", "Payment", "Webhook", "Last answer", "State", ""], &rows)
+    let rows: Vec<_> = found.iter().map(row).collect();
+    let content = html! {
+        @if rows.is_empty() {
+            p.good { "Shops have taken all webhooks." }
+        } @else {
+            (table(&["Time (UTC)", "Payment", "Webhook", "Last answer", "State", ""], &rows))
+        }
     };
     Ok(visitor.page("Webhooks to shops", "/webhooks", &content))
 }

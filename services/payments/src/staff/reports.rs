@@ -11,6 +11,7 @@ use crate::time::Time;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::html;
 use std::collections::BTreeMap;
 
 const DAY: i64 = 24 * 3600 * 1000;
@@ -100,52 +101,52 @@ pub(super) async fn acceptance(
         Ok((search::acceptance(connection, since)?, search::declines(connection, since)?))
     };
     let (rates, declines) = pages.0.reader.run(look).await?;
-    let mut html = format!(
-        "<form class=search><label>Days<input type=number name=days min=1 max={MOST_DAYS} value={days}></label><button>Show</button></form>"
-    );
-    if rates.is_empty() {
-        html += "<p>The provider has reported no charge in this time. It must send the events <code>charge.succeeded</code> and <code>charge.failed</code>.</p>";
-        return Ok(visitor.page("Acceptance", "/acceptance", &html));
-    }
     let mut totals: BTreeMap<(&str, &str), (i64, i64)> = BTreeMap::new();
     for Acceptance { provider, method, tried, accepted, .. } in &rates {
         let total = totals.entry((provider, method)).or_default();
         *total = (total.0 + tried, total.1 + accepted);
     }
     let cells = |provider: &str, method: &str, tried: i64, accepted: i64| {
-        let numbers = [rate(accepted, tried), tried.to_string()]
-            .map(|text| format!("<span class=number>{text}</span>"));
-        [text(provider).to_string(), text(method.replace('_', " ")).to_string()]
-            .into_iter()
-            .chain(numbers)
-            .collect::<Vec<_>>()
+        let [rate, tried] =
+            [rate(accepted, tried), tried.to_string()].map(|it| html! { span.number { (it) } });
+        vec![text(provider), text(method.replace('_', " ")), rate, tried]
     };
-    let rows: Vec<Vec<String>> = totals
+    let totals: Vec<_> = totals
         .iter()
         .map(|((provider, method), (tried, accepted))| cells(provider, method, *tried, *accepted))
         .collect();
-    html += &table(&["Provider", "Method", "Accepted", "Tries"], &rows);
-    if !declines.is_empty() {
-        let row = |(method, reason, count): &(String, String, i64)| {
-            vec![text(reason.replace('_', " ")).to_string(), text(method).to_string(), count.to_string()]
-        };
-        let rows: Vec<Vec<String>> = declines.iter().map(row).collect();
-        html += &format!("<h2>Why banks declined</h2>{}", table(&["Reason", "Method", "Times"], &rows));
-    }
-    let row = |day: &Acceptance| {
+    let declines: Vec<_> = declines
+        .iter()
+        .map(|(method, reason, count)| vec![text(reason.replace('_', " ")), text(method), text(count)])
+        .collect();
+    let of_day = |day: &Acceptance| {
         let mut row = cells(&day.provider, &day.method, day.tried, day.accepted);
-        row.insert(0, format!("<span class=number>{}</span>", text(&day.day)));
+        row.insert(0, html! { span.number { (day.day) } });
         row
     };
-    let rows: Vec<Vec<String>> = rates.iter().map(row).collect();
-    html += &format!(
-        "<h2>By day</h2>{}",
-        table(&["Day (UTC)", "Provider", "Method", "Accepted", "Tries"], &rows)
-    );
-    if visitor.may(Role::Finance) {
-        html += &format!("<p><a href=\"/acceptance.csv?days={days}\">Download as CSV</a></p>");
-    }
-    Ok(visitor.page("Acceptance", "/acceptance", &html))
+    let by_day: Vec<_> = rates.iter().map(of_day).collect();
+    let content = html! {
+        form.search {
+            label { "Days" input type="number" name="days" min="1" max=(MOST_DAYS) value=(days); }
+            button { "Show" }
+        }
+        @if rates.is_empty() {
+            p {
+                "The provider has reported no charge in this time. It must send the events "
+                code { "charge.succeeded" } " and " code { "charge.failed" } "."
+            }
+        } @else {
+            (table(&["Provider", "Method", "Accepted", "Tries"], &totals))
+            @if !declines.is_empty() {
+                h2 { "Why banks declined" }
+                (table(&["Reason", "Method", "Times"], &declines))
+            }
+            h2 { "By day" }
+            (table(&["Day (UTC)", "Provider", "Method", "Accepted", "Tries"], &by_day))
+            @if visitor.may(Role::Finance) { p { a href={ "/acceptance.csv?days=" (days) } { "Download as CSV" } } }
+        }
+    };
+    Ok(visitor.page("Acceptance", "/acceptance", &content))
 }
 
 pub(super) async fn acceptance_file(

@@ -2,7 +2,7 @@
 
 use super::access::Role;
 use super::html::{alert, facts, money, table, text, words_of};
-use super::payments::{link, moment, query_link};
+use super::payments::{link, moment, period_fields, query_link};
 use super::{Failure, Form, Pages, Visitor, encode, field, form_of};
 use crate::account_statement::Line;
 use crate::account_statement::output::{Format, Page};
@@ -12,6 +12,7 @@ use crate::money::{Amount, Currency};
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::{Markup, html};
 
 fn parameters(query: &Form) -> Parameters {
     let [currency, from, until, after] =
@@ -36,26 +37,27 @@ fn split<T>(result: Result<T, StatementError>) -> Result<Result<T, String>, Data
     }
 }
 
-fn form(query: &Form, visitor: &Visitor) -> String {
-    let value = |name: &str| text(field(query, name));
-    let sellers: String =
-        visitor.member.sellers.iter().map(|seller| format!("<option value=\"{}\">", text(seller))).collect();
-    format!(
-        "<form class=search><label class=wide>Account<input name=account value=\"{}\" list=sellers required></label>\
-         <datalist id=sellers>{sellers}</datalist><label>Currency<input name=currency value=\"{}\" size=5 maxlength=3></label>\
-         <label>From<input type=date name=from value=\"{}\"></label><label>Until<input type=date name=until value=\"{}\"></label>\
-         <button class=main>Show</button></form>",
-        value("account"),
-        value("currency"),
-        value("from"),
-        value("until"),
-    )
+/// A link to an account's statement.
+pub(super) fn link_to(account: &str, currency: Currency) -> Markup {
+    html! { a href={ "/statement?account=" (encode(account)) "&currency=" (currency) } { (account) } }
 }
 
-fn summary(page: &Page) -> String {
+fn form(query: &Form, visitor: &Visitor) -> Markup {
+    html! {
+        form.search {
+            label.wide { "Account" input name="account" value=(field(query, "account")) list="sellers" required; }
+            datalist #sellers { @for seller in &visitor.member.sellers { option value=(seller) {} } }
+            label { "Currency" input name="currency" value=(field(query, "currency")) size="5" maxlength="3"; }
+            (period_fields(query))
+            button.main { "Show" }
+        }
+    }
+}
+
+fn summary(page: &Page) -> Markup {
     let money = |amount: Amount| money(amount, page.request.currency);
     let unless_zero = |amount: Amount| (!amount.is_zero()).then(|| money(amount));
-    let strong = |amount: Amount| Some(format!("<strong>{}</strong>", money(amount)));
+    let strong = |amount: Amount| Some(html! { strong { (money(amount)) } });
     let mut sums: Vec<(String, Amount)> =
         page.closing.by_kind.iter().map(|(kind, sum)| (words_of(kind), *sum)).collect();
     sums.sort_by_key(|(_, sum)| std::cmp::Reverse(*sum));
@@ -69,25 +71,24 @@ fn summary(page: &Page) -> String {
         ("Owed at the start", unless_zero(opening.debt)),
         ("Owed at the end", unless_zero(closing.debt)),
     ]);
-    format!("<div class=sums>{}</div>", facts(&rows))
+    html! { div.sums { (facts(&rows)) } }
 }
 
-fn row(line: &Line, currency: Currency) -> Vec<String> {
-    let class = if line.reference.len() <= 28 { " class=id" } else { "" };
-    let reference = format!("<span{class}>{}</span>", text(&line.reference));
+fn row(line: &Line, currency: Currency) -> Vec<Markup> {
+    let reference = html! { span class=[(line.reference.len() <= 28).then_some("id")] { (line.reference) } };
     let reference = match line.kind.as_str() {
         kind if kind.ends_with("pay_out") => {
-            format!("<a href=\"/pay-outs/{}\">{reference}</a>", encode(&line.reference))
+            html! { a href={ "/pay-outs/" (encode(&line.reference)) } { (reference) } }
         }
-        "dispute" => format!("<a href=\"/disputes/{}\">{reference}</a>", encode(&line.reference)),
+        "dispute" => html! { a href={ "/disputes/" (encode(&line.reference)) } { (reference) } },
         _ => reference,
     };
     vec![
         moment(line.at),
-        format!("<span class=id>{}</span>", words_of(&line.kind)),
+        html! { span.id { (words_of(&line.kind)) } },
         reference,
         line.checkout.as_deref().map(link).unwrap_or_default(),
-        text(&line.description).to_string(),
+        text(&line.description),
         money(line.amount, currency),
         money(line.after.balance, currency),
     ]
@@ -99,14 +100,12 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Failure> {
     let mut query = form_of(query.unwrap_or_default().as_bytes());
-    let respond = |query: &Form, content: &str| {
-        Ok(visitor.page("Statement", "/statement", &(form(query, &visitor) + content)))
+    let respond = |query: &Form, content: &Markup| {
+        Ok(visitor.page("Statement", "/statement", &html! { (form(query, &visitor)) (content) }))
     };
     if field(&query, "account").is_empty() {
-        return respond(
-            &query,
-            "<p>Name an account to see its sales, refunds, disputes and pay-outs. The default period is this month.</p>",
-        );
+        let hint = "Name an account to see its sales, refunds, disputes and pay-outs. The default period is this month.";
+        return respond(&query, &html! { p { (hint) } });
     }
     let (account, parameters, now) = (account(&query, &visitor)?, parameters(&query), pages.0.app.now());
     let look = move |connection: &mut Connection| {
@@ -122,26 +121,27 @@ pub(super) async fn show(
     {
         query.insert(name.to_owned(), value);
     }
-    let mut html = summary(&page);
-    html += "<p class=muted>The balance is what payments have moved. Trades and other transfers are in the wallet's history of the account.</p>";
-    let rows: Vec<Vec<String>> = page.lines.iter().map(|line| row(line, currency)).collect();
-    html += &if rows.is_empty() {
-        "<p>Nothing was booked in this period.</p>".to_owned()
-    } else {
-        table(&["Time (UTC)", "What", "Reference", "Payment", "Description", "Amount", "Balance"], &rows)
+    let rows: Vec<_> = page.lines.iter().map(|line| row(line, currency)).collect();
+    let link_after = |after: &str, name| query_link("/statement", &query, "after", after, name);
+    let content = html! {
+        (summary(&page))
+        p.muted {
+            "The balance is what payments have moved. Trades and other transfers are in the wallet's history of the account."
+        }
+        @if rows.is_empty() {
+            p { "Nothing was booked in this period." }
+        } @else {
+            (table(&["Time (UTC)", "What", "Reference", "Payment", "Description", "Amount", "Balance"], &rows))
+        }
+        p {
+            @if !field(&query, "after").is_empty() { (link_after("", "First page")) " " }
+            @if let Some(next) = &page.next { (link_after(&next.0.to_string(), "Later")) }
+        }
+        @if visitor.may(Role::Finance) {
+            p { (query_link("/statement.csv", &query, "after", "", "Download as CSV")) }
+        }
     };
-    let mut links = Vec::new();
-    if !field(&query, "after").is_empty() {
-        links.push(query_link("/statement", &query, "after", "", "First page"));
-    }
-    links.extend(
-        page.next.map(|next| query_link("/statement", &query, "after", &next.0.to_string(), "Later")),
-    );
-    html += &format!("<p>{}</p>", links.join(" "));
-    if visitor.may(Role::Finance) {
-        html += &format!("<p>{}</p>", query_link("/statement.csv", &query, "after", "", "Download as CSV"));
-    }
-    respond(&query, &html)
+    respond(&query, &content)
 }
 
 pub(super) async fn file(

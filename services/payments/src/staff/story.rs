@@ -16,7 +16,7 @@ use crate::time::Time;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use std::fmt::Write as _;
+use maud::{Markup, html};
 
 /// The maximum number of webhook deliveries shown in a history.
 pub(super) const MOST_DELIVERIES: u32 = 500;
@@ -153,44 +153,49 @@ pub(super) fn delivery_step(delivery: &Delivery) -> Step {
 }
 
 /// Renders the steps as a chronological list.
-pub(super) fn timeline(mut steps: Vec<Step>) -> String {
+pub(super) fn timeline(mut steps: Vec<Step>) -> Markup {
     // The sort is stable, so steps with the same timestamp keep their recorded order.
     steps.sort_by_key(|(at, ..)| *at);
-    let mut html = "<h2>What happened</h2><ol class=story>".to_owned();
-    for (at, sentence, tone, original) in steps {
-        let class = match tone {
-            Tone::Plain => "",
-            Tone::Good => " class=good",
-            Tone::Bad => " class=bad",
-        };
-        let _ = write!(html, "<li{class}><time datetime=\"{at}\">{}</time>{}", moment(at), text(sentence));
-        if !original.is_empty() {
-            let _ =
-                write!(html, "<details><summary>Original</summary><pre>{}</pre></details>", text(original));
+    let class = |tone| match tone {
+        Tone::Plain => None,
+        Tone::Good => Some("good"),
+        Tone::Bad => Some("bad"),
+    };
+    html! {
+        h2 { "What happened" }
+        ol.story {
+            @for (at, sentence, tone, original) in steps {
+                li class=[class(tone)] {
+                    time datetime=(at) { (moment(at)) }
+                    (sentence)
+                    @if !original.is_empty() { details { summary { "Original" } pre { (original) } } }
+                }
+            }
         }
-        html += "</li>";
     }
-    html + "</ol>"
 }
 
 /// Renders the Resend and Give up forms for the dead-lettered item at `path`. `giving_up` explains the
 /// consequence of giving it up.
-pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> String {
-    let hidden = visitor.hidden();
-    let mut html = format!("<div class=\"note bad\" role=alert><p>{}</p>", text(reason));
-    let _ = write!(
-        html,
-        "<form class=act method=post action=\"{path}/resend\">{hidden}<button class=main>Resend</button>\
-         <span class=muted>continues, and asks the provider first</span></form>"
-    );
-    if visitor.may(Role::Finance) && visitor.member.sellers.is_empty() {
-        let _ = write!(
-            html,
-            "<form class=act method=post action=\"{path}/give-up\">{hidden}<label class=wide>Reason<input name=reason required maxlength=500></label>\
-             <button>Give up</button><span class=muted>{giving_up}</span></form>"
-        );
+pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> Markup {
+    html! {
+        div.note.bad role="alert" {
+            p { (reason) }
+            form.act method="post" action={ (path) "/resend" } {
+                (visitor.token())
+                button.main { "Resend" }
+                span.muted { "continues, and asks the provider first" }
+            }
+            @if visitor.may(Role::Finance) && visitor.member.sellers.is_empty() {
+                form.act method="post" action={ (path) "/give-up" } {
+                    (visitor.token())
+                    label.wide { "Reason" input name="reason" required maxlength="500"; }
+                    button { "Give up" }
+                    span.muted { (giving_up) }
+                }
+            }
+        }
     }
-    html + "</div>"
 }
 
 pub(super) async fn show(
@@ -206,69 +211,51 @@ pub(super) async fn show(
     let checkout = &story.checkout;
     let currency = checkout.currency;
     let (class, sentence) = summary(checkout);
-    let mut html = format!("<p class=\"{class}\">{sentence}</p>");
-    if let Some(reason) = &checkout.stopped {
-        let path = format!("/payments/{}", encode(&checkout.id));
-        html += &actions(&visitor, &path, reason, "the buyer gets back what no seller has");
-    }
     let is_whole = checkout.orders.iter().all(|order| visitor.member.sees(&order.seller));
-    if is_whole {
-        let total = format!("{} {currency}", checkout.total().to_text(currency));
-        let _ = write!(
-            html,
-            "<p>{total} from {}, through {}</p>",
-            text(buyer(&story.buyer)),
-            text(&story.provider)
-        );
-        if let Some(failure) = &checkout.failure {
-            let _ = write!(html, "<p class=note>Why it failed: {}</p>", text(&failure.reason));
+    let row = |order: &crate::pay_in::Order| {
+        vec![
+            text(&order.id),
+            text(&order.seller),
+            html! { span.number { (order.amount.to_text(currency)) " " (currency) } },
+            text(word(&OrderStatus::NAMES, &order.status)),
+        ]
+    };
+    let orders: Vec<_> =
+        checkout.orders.iter().filter(|order| visitor.member.sees(&order.seller)).map(row).collect();
+    let path = format!("/payments/{}", encode(&checkout.id));
+    let content = html! {
+        p class=(class) { (sentence) }
+        @if let Some(reason) = &checkout.stopped {
+            (actions(&visitor, &path, reason, "the buyer gets back what no seller has"))
         }
-    }
-    let orders: Vec<Vec<String>> = checkout
-        .orders
-        .iter()
-        .filter(|order| visitor.member.sees(&order.seller))
-        .map(|order| {
-            let amount = format!("<span class=number>{} {currency}</span>", order.amount.to_text(currency));
-            vec![
-                text(&order.id).to_string(),
-                text(&order.seller).to_string(),
-                amount,
-                word(&OrderStatus::NAMES, &order.status),
-            ]
-        })
-        .collect();
-    html += &table(&["Order", "Seller", "Amount", "State"], &orders);
-    html += &movements::tables(&story.movements, &visitor.member);
-    // The details show every seller's amounts, so the member must be allowed to see all of them.
-    if is_whole {
-        html += &details(&story);
-    }
-    Ok(visitor.page(&format!("Payment {}", checkout.id), "", &html))
+        @if is_whole {
+            p {
+                (checkout.total().to_text(currency)) " " (currency)
+                " from " (buyer(&story.buyer)) ", through " (story.provider)
+            }
+            @if let Some(failure) = &checkout.failure { p.note { "Why it failed: " (failure.reason) } }
+        }
+        (table(&["Order", "Seller", "Amount", "State"], &orders))
+        (movements::tables(&story.movements, &visitor.member))
+        // The details show every seller's amounts, so the member must be allowed to see all of them.
+        @if is_whole { (details(&story)) }
+    };
+    Ok(visitor.page(&format!("Payment {}", checkout.id), "", &content))
 }
 
-fn details(story: &Story) -> String {
-    let checkout = &story.checkout;
-    let mut html = String::new();
-    if !checkout.sessions.is_empty() {
-        let row = |session: &crate::pay_in::Session| {
-            let id = |id: &Option<String>| text(id.as_deref().unwrap_or("none yet")).to_string();
-            vec![
-                session.number.to_string(),
-                word(&SessionState::NAMES, &session.state),
-                id(&session.token),
-                id(&session.payment),
-            ]
-        };
-        let rows: Vec<Vec<String>> = checkout.sessions.iter().map(row).collect();
-        let columns = ["Page", "State", "Provider's page", "Provider's payment"];
-        let _ = write!(html, "<h2>Payment pages</h2>{}", table(&columns, &rows));
+fn details(story: &Story) -> Markup {
+    let row = |session: &crate::pay_in::Session| {
+        let id = |id: &Option<String>| text(id.as_deref().unwrap_or("none yet"));
+        let state = word(&SessionState::NAMES, &session.state);
+        vec![text(session.number), text(state), id(&session.token), id(&session.payment)]
+    };
+    let sessions: Vec<_> = story.checkout.sessions.iter().map(row).collect();
+    html! {
+        @if !sessions.is_empty() {
+            h2 { "Payment pages" }
+            (table(&["Page", "State", "Provider's page", "Provider's payment"], &sessions))
+        }
+        (timeline(steps(story)))
+        details { summary { "What the shop says of the buyer" } pre { (story.buyer) } }
     }
-    html += &timeline(steps(story));
-    let _ = write!(
-        html,
-        "<details><summary>What the shop says of the buyer</summary><pre>{}</pre></details>",
-        text(&story.buyer)
-    );
-    html
 }

@@ -238,7 +238,7 @@ impl World {
     /// Sends a form of a page, with the token that the page holds.
     fn form(&self, session: &str, page: &str, path: &str, fields: &str) -> Answer {
         let page = self.page(session, page).body;
-        let (_, rest) = page.split_once("name=token value=\"").unwrap();
+        let (_, rest) = page.split_once("name=\"token\" value=\"").unwrap();
         let token = rest.split('"').next().unwrap();
         send(&self.staff, "POST", path, session, &format!("token={token}&{fields}")).unwrap()
     }
@@ -517,11 +517,101 @@ fn a_repeated_request_must_wait_for_the_first_and_payments_agree_with_the_wallet
     assert!(text.contains("another amount"), "{text}");
     let page = world.page(&world.session("fred"), "/mismatches").body;
     assert!(page.contains("another amount") && page.contains("To do"), "{page}");
-    let id = page.split("name=id value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
+    let id = page.split("name=\"id\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
     let session = world.session("fred");
     assert_eq!(
         world.form(&session, "/mismatches", "/mismatches/close", &format!("id={id}&reason=corrected")).status,
         303
     );
     assert!(world.page(&session, "/mismatches").body.contains("Everything is explained"));
+}
+
+/// Follows every link from the first page, and sends hostile text in every query parameter too.
+#[test]
+fn customers_text_stays_text_on_every_page() {
+    const TEXT: &str = "x\"><x-injected a='\u{202e}";
+    let encoded: String = form_urlencoded::byte_serialize(TEXT.as_bytes()).collect();
+    let hook = format!(
+        "webhooks = [{{ caller = \"shop\", url = \"http://{}/\", loopback = true }}]",
+        free_address()
+    );
+    let secret = format!("[shop_webhook_secrets]\nshop = [\"whsec_{}\"]", STANDARD.encode([7; 32]));
+    let world = World::start(&format!("{hook}\n[pay_out]\nafter = \"0d\""), &secret);
+    let seller = TEXT.trim_end_matches('\u{202e}');
+    for account in [seller, "alice", "other"] {
+        world.open_account(account);
+    }
+    let order = json!({"payment_order_id": "o-1", "seller_account": seller, "amount": "100.00", "currency": "EUR", "name": seller});
+    world.buy_orders("c-1", &[order]);
+    let post = |path: &str, body: Json, shown: &str, state: &str| {
+        assert_eq!(world.shop("POST", path, "", &body.to_string()).status, 201, "{path}");
+        wait::until(state, || world.shop("GET", shown, "", "").body.contains(state));
+    };
+    wait::until("the sale", || world.shop("GET", "/v1/payments/o-1", "", "").body.contains("SUCCESS"));
+    post(
+        "/v1/payments/o-1/refunds",
+        json!({"refund_id": "r-1", "amount": "10.00"}),
+        "/v1/payments/o-1",
+        "\"DONE\"",
+    );
+    let pay_out = json!({"pay_out_id": "p-1", "account": seller, "amount": "50.00", "currency": "EUR", "destination": "ba_1"});
+    post("/v1/pay-outs", pay_out, "/v1/pay-outs/p-1", "PAID");
+    let shown = world.output(&["show", "c-1"]);
+    let payment = shown.split_whitespace().find(|word| word.starts_with("pi_")).unwrap();
+    send(&world.sandbox, "POST", &format!("/disputes/{payment}"), "", "result=open").unwrap();
+    wait::until("a debt", || world.output(&["debtors"]).contains("owes"));
+    world.buy_of_lost_seller("c-2", "7.00");
+    let report = format!(
+        "balance_transaction_id,created_utc,currency,gross,fee,net,reporting_category,source_id\n\
+         txn_1,2026-12-13 10:15:00,eur,5.00,0.00,5.00,charge,\"{0}\"\ntxn_2,2026-12-13 10:16:00,eur,6.00,0.00,6.00,charge,\"{0}2\"\n",
+        seller.replace('"', "\"\"")
+    );
+    std::fs::write(world.path("file"), report).unwrap();
+    world.run(&["reconcile", "--config", "payments.toml", "file"], "");
+    let finance = world.session("fred");
+    let mismatches = world.page(&finance, "/mismatches").body;
+    let id = mismatches.split("name=\"id\" value=\"").nth(1).unwrap().split('"').next().unwrap();
+    let booking = format!("id={id}&from=clearing-sandbox&to=other&amount=1&reason={encoded}");
+    assert_eq!(world.form(&finance, "/", "/mismatches/book", &booking).status, 303);
+
+    let (mut waiting, mut pages) =
+        (vec!["/".to_owned(), "/login".to_owned()], std::collections::BTreeMap::new());
+    while let Some(path) = waiting.pop() {
+        let body = world.page(&finance, &path).body;
+        let links =
+            body.split("<a ").skip(1).filter_map(|link| link.split("href=\"").nth(1)?.split('"').next());
+        let links: Vec<_> =
+            links.map(|link| link.replace("&amp;", "&")).filter(|link| !link.contains(".csv")).collect();
+        pages.insert(path, body);
+        waiting.extend(links.into_iter().filter(|link| !pages.contains_key(link)));
+        assert!(pages.len() < 100, "{:?}", pages.keys());
+    }
+    for (path, body) in &pages {
+        let names =
+            ["q", "amount", "from", "until", "state", "account", "currency", "after", "next", "booking"];
+        let bare = path.split('?').next().unwrap();
+        let echoes = names.map(|name| world.page(&finance, &format!("{bare}?{name}={encoded}")).body);
+        for body in echoes.iter().chain([body]) {
+            assert!(
+                !["<x-injected", "x\">&lt;", "\u{202e}"].iter().any(|raw| body.contains(raw)),
+                "{path}: {body}"
+            );
+        }
+    }
+    for start in [
+        "/",
+        "/payments/c-1",
+        "/refunds",
+        "/refunds/c-1",
+        "/pay-outs",
+        "/pay-outs/p-1",
+        "/disputes",
+        "/disputes/",
+    ]
+    .into_iter()
+    .chain(["/statement?", "/debts", "/mismatches", "/bookings"])
+    {
+        let (path, body) = pages.iter().find(|(path, _)| path.starts_with(start)).expect(start);
+        assert!(body.contains("x&quot;&gt;&lt;x-injected"), "{path} shows the text: {body}");
+    }
 }

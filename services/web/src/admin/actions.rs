@@ -31,7 +31,7 @@ pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
 pub(super) struct Context<'a> {
     pub(super) admin: &'a Admin,
     pub(super) state: &'a ExchangeState,
-    pub(super) act: OperatorAction,
+    pub(super) attribution: OperatorAction,
     secret: Option<String>,
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn perform<A: Action>(
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_body(&body)?;
     let why = text("reason", &Fields::required("reason", fields.text("reason")?)?, ReasonText::new)?;
-    let (action, act) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
+    let (action, attribution) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret) = {
         let state = admin.app.state();
         // In a new exchange, the event that activates the rules version follows the very first event. Until
@@ -57,10 +57,10 @@ pub(super) async fn perform<A: Action>(
                 "the administration API needs rules 6: upgrade all nodes, then run `lockstep rules 6`";
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
         }
-        let mut context = Context { admin: &admin, state: &state, act, secret: None };
+        let mut context = Context { admin: &admin, state: &state, attribution, secret: None };
         (action.command(&mut context)?, context.secret)
     };
-    let mut outcome = admin.execute(&operator, command, act).await?;
+    let mut outcome = admin.execute(&operator, command, attribution).await?;
     outcome.secret = secret;
     Ok(respond(&outcome))
 }

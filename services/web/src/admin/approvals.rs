@@ -184,9 +184,10 @@ pub(super) async fn discard(
         && !admin.approvals.remove(admin.app.clock.now(), *id)
     {
         let why = ReasonText::new(b"discarded").expect("it is short");
-        let act = OperatorAction { by: operator.name, why };
-        let withdrawal = AdminCommand::of_extra(&WithdrawProposal { id: *id, proposed: command.kind, act });
-        let outcome = admin.execute(&operator, withdrawal, act).await?;
+        let attribution = OperatorAction { by: operator.name, why };
+        let withdrawal =
+            AdminCommand::of_extra(&WithdrawProposal { id: *id, proposed: command.kind, act: attribution });
+        let outcome = admin.execute(&operator, withdrawal, attribution).await?;
         if outcome.status != Stage::Done {
             return Ok(respond(&outcome));
         }

@@ -72,8 +72,12 @@ impl AuditEntry {
     /// Joins the audit records of one command into an entry. `records` must be non-empty and ordered newest
     /// first.
     fn of(records: &[(u64, AuditRecord)]) -> Self {
-        let AuditRecord { seq, at, act, .. } = records[0].1;
-        let act = records.iter().map(|(_, record)| record.act).find(|act| !act.by.is_empty()).unwrap_or(act);
+        let AuditRecord { seq, at, attribution, .. } = records[0].1;
+        let attribution = records
+            .iter()
+            .map(|(_, record)| record.attribution)
+            .find(|attribution| !attribution.by.is_empty())
+            .unwrap_or(attribution);
         let (mut effects, mut approver, mut kind, mut command) = (Vec::new(), None, None, String::new());
         for (_, record) in records.iter().rev() {
             match record.fact() {
@@ -90,9 +94,9 @@ impl AuditEntry {
         Self {
             seq: seq.0,
             time: millis(at),
-            operator: act.by.to_string(),
+            operator: attribution.by.to_string(),
             approver,
-            reason: act.why.to_string(),
+            reason: attribution.why.to_string(),
             outcome: if is_rejected { AuditOutcome::Rejected } else { AuditOutcome::Done },
             summary: if summary.is_empty() { command.clone() } else { summary },
             command: kind.is_some().then_some(command),

@@ -111,7 +111,7 @@ impl Action for ChangeTerms {
                 .map(Option::unwrap_or_default);
         let self_trade = self.self_trade.map_or(terms::SelfTrade::Allow, Into::into);
         let terms = CustomerTerms { accounts, holdings, open_orders, holds, keys, self_trade };
-        Ok(AdminCommand::of_extra(&SetCustomerTerms { participant, terms, act: context.act }))
+        Ok(AdminCommand::of_extra(&SetCustomerTerms { participant, terms, act: context.attribution }))
     }
 }
 
@@ -124,6 +124,6 @@ impl Action for ChangeCustomerLimits {
         let given =
             ChangeLimits { account, symbol, order_quantity, order_value, position, day_volume, open_orders };
         let (instrument, limits) = given.limits(context)?;
-        Ok(AdminCommand::of_extra(&SetCustomerLimits { instrument, limits, act: context.act }))
+        Ok(AdminCommand::of_extra(&SetCustomerLimits { instrument, limits, act: context.attribution }))
     }
 }

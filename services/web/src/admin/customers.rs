@@ -198,7 +198,7 @@ impl Action for NewCustomer {
             scopes: scopes.unwrap_or(Scopes(0)),
             expires: expiry(context, self.expire_time)?,
             token: scopes.map_or(TokenHash::NONE, |_| context.new_secret()),
-            act: context.act,
+            act: context.attribution,
         };
         Ok(AdminCommand::of_extra(&body).with(attached.get()))
     }
@@ -209,7 +209,7 @@ impl Action for Verify {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, verification) = (context.participant(self.participant)?, self.verification.into());
-        Ok(commands::set_verification(participant, verification, context.act))
+        Ok(commands::set_verification(participant, verification, context.attribution))
     }
 }
 
@@ -218,7 +218,7 @@ impl Action for ChangeTrading {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, trading) = (context.participant(self.participant)?, self.trading.into());
-        Ok(commands::set_trading(participant, trading, context.act))
+        Ok(commands::set_trading(participant, trading, context.attribution))
     }
 }
 
@@ -226,7 +226,7 @@ impl Action for ChangeFeeTier {
     const PATH: &str = "/admin/v1/participants/feeTier";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        Ok(commands::set_fee_tier(context.participant(self.participant)?, self.tier, context.act)?)
+        Ok(commands::set_fee_tier(context.participant(self.participant)?, self.tier, context.attribution)?)
     }
 }
 
@@ -236,7 +236,7 @@ impl Action for NewAccount {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, (account, attached)) =
             (context.participant(self.participant)?, new_name(&self.account)?);
-        Ok(AdminCommand::of_extra(&OpenAccountFor { participant, account, act: context.act })
+        Ok(AdminCommand::of_extra(&OpenAccountFor { participant, account, act: context.attribution })
             .with(attached.get()))
     }
 }
@@ -251,7 +251,7 @@ impl Action for ChangeStatus {
             Some(true) => terms::Overdraft::Allowed,
             Some(false) => terms::Overdraft::Refused,
         };
-        Ok(commands::set_account_status(account, self.status.into(), overdraft, context.act))
+        Ok(commands::set_account_status(account, self.status.into(), overdraft, context.attribution))
     }
 }
 
@@ -289,7 +289,7 @@ impl Action for ChangeLimits {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let ((instrument, limits), account) = (self.limits(context)?, context.account(&self.account)?);
-        Ok(AdminCommand::of(&SetLimits { account, instrument, limits, act: context.act }))
+        Ok(AdminCommand::of(&SetLimits { account, instrument, limits, act: context.attribution }))
     }
 }
 
@@ -305,7 +305,7 @@ impl Action for ChangePermission {
             instrument,
             permission,
             reserved: [0; 7],
-            act: context.act,
+            act: context.attribution,
         }))
     }
 }
@@ -316,7 +316,7 @@ impl Action for AddKey {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, scopes) = (context.participant(self.participant)?, keys::scopes(&self.scopes)?);
         let (expires, token) = (expiry(context, self.expire_time)?, context.new_secret());
-        Ok(commands::create_key(participant, scopes, expires, token, context.act))
+        Ok(commands::create_key(participant, scopes, expires, token, context.attribution))
     }
 }
 
@@ -334,7 +334,7 @@ impl Action for RemoveKey {
         let key = key.ok_or_else(|| {
             invalid("key", "there is no such key. One in a web node's file is removed from that file")
         })?;
-        Ok(commands::revoke_key(key, context.act))
+        Ok(commands::revoke_key(key, context.attribution))
     }
 }
 
@@ -373,7 +373,7 @@ impl Action for ChangeSession {
             password,
             account: context.state.default_account(participant).unwrap_or_default(),
         };
-        Ok(AdminCommand::of_extra(&SetSession { participant, comp_id, login, act: context.act }))
+        Ok(AdminCommand::of_extra(&SetSession { participant, comp_id, login, act: context.attribution }))
     }
 }
 
@@ -382,6 +382,6 @@ impl Action for TrustNode {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let super::TrustedSession { session, token } = context.admin.own_session;
-        Ok(commands::trust_session(session, token, context.act))
+        Ok(commands::trust_session(session, token, context.attribution))
     }
 }

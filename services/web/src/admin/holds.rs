@@ -28,7 +28,7 @@ impl Action for VoidCustomerHold {
     const PATH: &str = "/admin/v1/holds/void";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        Ok(commands::void_hold(&self.account, &self.hold, context.act)?)
+        Ok(commands::void_hold(&self.account, &self.hold, context.attribution)?)
     }
 }
 

@@ -206,7 +206,7 @@ fn attach_minimum(
 
 /// Whether the engine should reject a bust or correction that leaves a negative balance. It supports this
 /// check only since rules version 7.
-fn unless_debt(allow_debt: Option<bool>, context: &Context<'_>) -> bool {
+fn rejects_negative_balance(allow_debt: Option<bool>, context: &Context<'_>) -> bool {
     allow_debt == Some(false) && context.state.administered_rules().reports_debts()
 }
 
@@ -338,7 +338,7 @@ impl Action for ChangeInstrument {
             ));
         }
         check_terms(&terms, &attached)?;
-        Ok(commands::set_market(terms.instrument, &attached, context.act))
+        Ok(commands::set_market(terms.instrument, &attached, context.attribution))
     }
 }
 
@@ -347,7 +347,7 @@ impl Action for ChangePhase {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let instrument = context.instrument_or_all(self.symbol.as_deref())?;
-        let command = commands::set_phase(instrument, self.phase.into(), context.act);
+        let command = commands::set_phase(instrument, self.phase.into(), context.attribution);
         match self.keep_halts {
             Some(true) if self.symbol.is_some() => {
                 Err(invalid("keepHalts", "keepHalts is for all instruments: leave out symbol"))
@@ -374,7 +374,7 @@ impl Action for SetPriceBands {
             instrument: terms.instrument,
             reserved: [0; 4],
             bands,
-            act: context.act,
+            act: context.attribution,
         }))
     }
 }
@@ -384,7 +384,11 @@ impl Action for SetReferencePrice {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let terms = context.instrument(&self.symbol)?;
-        Ok(commands::set_reference(terms.instrument, price("price", &self.price, &terms)?, context.act))
+        Ok(commands::set_reference(
+            terms.instrument,
+            price("price", &self.price, &terms)?,
+            context.attribution,
+        ))
     }
 }
 
@@ -401,7 +405,12 @@ impl Action for Bust {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (trade, _) = trade(context, &self.trade)?;
-        Ok(commands::change_trade(trade, None, unless_debt(self.allow_debt, context), context.act))
+        Ok(commands::change_trade(
+            trade,
+            None,
+            rejects_negative_balance(self.allow_debt, context),
+            context.attribution,
+        ))
     }
 }
 
@@ -415,8 +424,8 @@ impl Action for Correct {
         Ok(commands::change_trade(
             trade,
             Some((price, qty)),
-            unless_debt(self.allow_debt, context),
-            context.act,
+            rejects_negative_balance(self.allow_debt, context),
+            context.attribution,
         ))
     }
 }
@@ -430,7 +439,7 @@ impl Action for CancelOrders {
             (None, Some(participant)) => (MassScope::Participant, context.participant(participant)?.0),
             _ => return Err(invalid("symbol", "give either symbol or participant")),
         };
-        Ok(commands::cancel_orders(scope, subject, context.act))
+        Ok(commands::cancel_orders(scope, subject, context.attribution))
     }
 }
 
@@ -450,6 +459,6 @@ impl Action for RaiseEngineLimit {
                 format!("value must be above {present}, and at most four times that"),
             ));
         }
-        Ok(commands::raise_limit(limit, self.value, context.act))
+        Ok(commands::raise_limit(limit, self.value, context.attribution))
     }
 }

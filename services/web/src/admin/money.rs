@@ -41,7 +41,7 @@ impl Action for NewMovement {
     const PATH: &str = "/admin/v1/movements";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let (account, act) = (context.account(&self.account)?, context.act);
+        let (account, attribution) = (context.account(&self.account)?, context.attribution);
         let direction =
             if self.direction == Direction::Withdrawal { Transfer::Withdrawal } else { Transfer::Deposit };
         let asset = context.asset("asset", &self.asset);
@@ -50,7 +50,7 @@ impl Action for NewMovement {
             .ok()
             .filter(|terms| context.state.ledger.markets.base(terms.instrument).is_none());
         if let Some(terms) = shares.filter(|_| asset.is_err() && self.direction != Direction::FeePayout) {
-            let command = commands::move_shares(account, direction, &self.amount, &terms, act)?;
+            let command = commands::move_shares(account, direction, &self.amount, &terms, attribution)?;
             let Some(id) = self.id else { return Ok(command) };
             if !context.state.rules.identifies_share_movements() {
                 return Err(invalid(
@@ -61,7 +61,8 @@ impl Action for NewMovement {
             return Ok(command.with(attached_id(&id)?.get()));
         }
         let (currency, decimals) = asset?;
-        let command = commands::move_money(account, direction, &self.amount, currency, decimals, act)?;
+        let command =
+            commands::move_money(account, direction, &self.amount, currency, decimals, attribution)?;
         let id = self.id.ok_or_else(|| {
             Problem::field("id", "id is missing: with it the request can be repeated safely")
         })?;

@@ -7,7 +7,7 @@ use wire::{CommandKind, ExtraCommandKind};
 
 /// Explains to an operator what the engine's reject reason means for a command of this kind. Returns `None`
 /// if there is no prepared text for the reason.
-fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
+fn explain_rejection(kind: u8, reason: RejectReason) -> Option<&'static str> {
     use CommandKind::{CorrectTrade, DefineCurrency, SetAccountStatus};
     use ExtraCommandKind::{
         CreateCustomer, OpenAccountFor, Propose, SetCustomerTerms, SetReference, SetSession, VoidHold,
@@ -71,7 +71,7 @@ pub(super) fn rejected(kind: u8, reason: RejectReason, debts: &str) -> Problem {
             format!("after it, {debts}; nothing was changed. Allow the debt if it must be done anyway");
         return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail).of("allowDebt");
     }
-    let text = in_words(kind, reason).map_or_else(|| format!("{reason:?}"), str::to_owned);
+    let text = explain_rejection(kind, reason).map_or_else(|| format!("{reason:?}"), str::to_owned);
     let status = if reason == RejectReason::AlreadyDefined {
         StatusCode::CONFLICT
     } else {

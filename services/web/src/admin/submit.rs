@@ -148,7 +148,7 @@ impl Admin {
         &self,
         operator: &Operator,
         command: AdminCommand,
-        act: OperatorAction,
+        attribution: OperatorAction,
     ) -> Result<Outcome, Problem> {
         if let Some(needed) = exchange_schema::rules_of(&command)
             .ok()
@@ -159,11 +159,12 @@ impl Admin {
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
         }
         let id = rand::random();
-        let request = OperatorRequest::Command(command.with_value(&Receipt { id, act }));
+        let request = OperatorRequest::Command(command.with_value(&Receipt { id, act: attribution }));
         let needs_two = !operator.suffices_for(self, &request)?;
         let (cluster, now) = (self.cluster_to_sign_for().await?, self.app.clock.now());
         let until = now.saturating_add(if needs_two { MAX_VALIDITY.since(CLOCK_MARGIN) } else { VALID_FOR });
-        let instruction = Instruction { cluster, id, until, by: act.by, why: act.why, request };
+        let instruction =
+            Instruction { cluster, id, until, by: attribution.by, why: attribution.why, request };
         let signed = SignedInstruction::new(&instruction).map_err(|error| {
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, error.to_string())
         })?;
@@ -202,7 +203,8 @@ impl Admin {
         }
         tokio::time::timeout(TIMEOUT, self.control.instance()).await.ok().flatten().ok_or_else(|| {
             let detail = "this web node has not heard a leading supervisor yet; nothing was changed";
-            Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, detail).later(Nanos::SECOND)
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, detail)
+                .with_retry_after(Nanos::SECOND)
         })
     }
 
@@ -283,7 +285,7 @@ impl Admin {
                 .control
                 .submit(instruction.id, signed, instruction.request.priority(&ExchangeSchema))
                 .await
-                .ok_or(busy.later(Nanos::SECOND))?
+                .ok_or(busy.with_retry_after(Nanos::SECOND))?
             {
                 Err(InstructionRefusal::NeedsSecondOperator(_)) => return Ok(None),
                 verdict => verdict.map_err(|why| instruction_rejected(&why))?,
@@ -296,8 +298,8 @@ impl Admin {
                     Ok(Some(self.outcome(Stage::Repeated, instruction)))
                 }
                 Err((reason, debts)) => {
-                    let problem =
-                        rejected(command.map_or(0, |command| command.kind), reason, &debts).because(reason);
+                    let problem = rejected(command.map_or(0, |command| command.kind), reason, &debts)
+                        .with_reason(reason);
                     Err(super::holds::name_blocking_holds(problem, reason, command, &self.app.state()))
                 }
                 Ok(outcome) => Ok(Some(outcome)),

@@ -1,5 +1,6 @@
 //! The money, positions and executions of an API key's owner.
 
+use super::errors;
 use super::fields::{Fields, Time};
 use super::guard::Trader;
 use super::list_cursor::List;
@@ -59,8 +60,10 @@ pub(crate) struct Balance {
     /// The currency code.
     pub(crate) currency: String,
     /// The amount available to spend.
+    #[schema(format = "decimal")]
     pub(crate) available: String,
     /// The amount reserved for open orders and holds.
+    #[schema(format = "decimal")]
     pub(crate) withheld: String,
 }
 
@@ -70,8 +73,10 @@ pub(crate) struct Position {
     /// The instrument's symbol.
     pub(crate) symbol: String,
     /// The quantity held, including reserved shares. Negative for a short position.
+    #[schema(format = "decimal")]
     pub(crate) quantity: String,
     /// The quantity reserved for open orders.
+    #[schema(format = "decimal")]
     pub(crate) withheld: String,
 }
 
@@ -99,15 +104,8 @@ pub(crate) struct Movements {
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Executions = "application/json"), (String = "text/csv"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn executions(
     State(app): State<Arc<App>>,
@@ -194,14 +192,8 @@ pub(super) fn executions_of(
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Movements = "application/json"), (String = "text/csv"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn movements(
     State(app): State<Arc<App>>,
@@ -297,11 +289,8 @@ fn numbered_movements(
     get, path = "/v1/account", tag = "account", operation_id = "getAccount",
     responses(
         (status = 200, description = "all accounts of this key's owner", body = Holdings),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn holdings(State(app): State<Arc<App>>, trader: Trader) -> Response {
     let holdings = {

@@ -1,8 +1,6 @@
 //! The OpenAPI description, generated from the request handlers.
 
-use super::{
-    Format, account, bodies, fields, funding, keys, market, order_list, orders, participant, wallet,
-};
+use super::{Format, Problem, bodies, fields, market, order_list, routes};
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
@@ -18,26 +16,19 @@ use utoipa::{Modify, OpenApi as _};
         title = "Lockstep", version = "1", license(name = "Apache-2.0 OR MIT"),
         description = "Trade, and see the market. Prices and amounts are decimal strings, times are milliseconds since the Unix epoch."
     ),
-    paths(
-        market::time, market::instruments, market::book, market::trades, market::candles, market::tickers,
-        orders::place, orders::list, orders::show, orders::change, orders::cancel, orders::cancel_all,
-        orders::show_by_client_order_id, orders::change_by_client_order_id, orders::cancel_by_client_order_id,
-        orders::batch, orders::cancel_all_after,
-        participant::list, participant::executions, participant::cancel_all, participant::cancel, participant::turn_kill_switch,
-        account::executions, account::movements, account::holdings, keys::list, keys::create, keys::revoke,
-        funding::show, funding::deposit, funding::show_deposit, funding::onboard, funding::withdraw, funding::show_withdrawal,
-        wallet::singles::open, wallet::reads::accounts, wallet::reads::account, wallet::reads::history, wallet::reads::postings,
-        wallet::singles::balance_transfer, wallet::singles::transfer_legs, wallet::reads::transfer, wallet::reads::holds,
-        wallet::singles::hold, wallet::singles::post_hold, wallet::singles::void_hold, wallet::bulk::bulk,
-        wallet::groups::execute, wallet::singles::reverse,
-        wallet::singles::set_status, wallet::singles::set_limits, wallet::singles::set_metadata,
-        wallet::clusters::cancel, wallet::clusters::sent, wallet::clusters::post_sent, wallet::clusters::void_sent,
-        wallet::links::poll, wallet::links::steps, wallet::links::entries,
-    ),
-    components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter)),
-    modifiers(&Key, &QuantityOrAmount),
+    components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter, Problem)),
+    modifiers(&Routes, &Key, &QuantityOrAmount),
 )]
 struct Description;
+
+/// The routes and their schemas.
+struct Routes;
+
+impl Modify for Routes {
+    fn modify(&self, description: &mut OpenApi) {
+        routes::describe(description);
+    }
+}
 
 /// The security scheme of API keys.
 struct Key;
@@ -71,7 +62,7 @@ pub fn openapi() -> OpenApi {
 }
 
 /// The serialized OpenAPI document, plain and gzipped.
-static TEXTS: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
+static SERIALIZED: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
     let plain = serde_json::to_vec(&openapi()).expect("texts, numbers and lists of them");
     let compressed = bodies::gzip(&plain);
     [plain, compressed]
@@ -79,7 +70,7 @@ static TEXTS: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
 
 pub(super) async fn show(headers: HeaderMap) -> Response {
     let about = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache"), (VARY, "accept-encoding")];
-    let [plain, compressed] = &*TEXTS;
+    let [plain, compressed] = &*SERIALIZED;
     if bodies::accepts_gzip(&headers) {
         (about, [(CONTENT_ENCODING, "gzip")], compressed.as_slice()).into_response()
     } else {

@@ -23,16 +23,16 @@ pub(crate) struct NewOrder {
     /// The order type. Default: `limit`.
     order_type: Option<OrderType>,
     /// The limit price, for `limit` and `stopLimit`.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$", example = "223.50")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$", example = "223.50")]
     price: Option<String>,
     /// The trigger price, for `stop` and `stopLimit`.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
     /// The order quantity. Give either this or `amount`.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
     quantity: Option<String>,
     /// The order's value, excluding the fee. It is converted to a quantity, rounded down to whole lots.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     amount: Option<String>,
     /// The time in force. Default: `day`, or `immediateOrCancel` for market orders.
     time_in_force: Option<Lasting>,
@@ -44,7 +44,7 @@ pub(crate) struct NewOrder {
     /// The self-trade prevention mode. Default: the participant's setting.
     self_trade_prevention: Option<SelfTradePrevention>,
     /// The visible quantity of an iceberg order.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     display_quantity: Option<String>,
     /// The client order id. It is also the idempotency key if no Idempotency-Key header is sent.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
@@ -81,13 +81,13 @@ pub(crate) enum Lasting {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Change {
     /// The new limit price.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     price: Option<String>,
     /// The new stop price.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
     /// The new total quantity, including the filled quantity.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,
 }
 
@@ -138,7 +138,7 @@ impl RequestedOrder {
     pub(super) fn repeats(&self, placed: &Terms, amount: Option<Money>) -> bool {
         let qty = if amount.is_some() { Qty(0) } else { placed.qty };
         let self_trade = if self.has_default_self_trade { self.terms.self_trade } else { placed.self_trade };
-        self.amount == amount && is_alike(&self.terms, &Terms { qty, self_trade, ..*placed })
+        self.amount == amount && has_same_terms(&self.terms, &Terms { qty, self_trade, ..*placed })
     }
 }
 
@@ -262,7 +262,7 @@ impl Changes {
 }
 
 /// Whether two orders have the same terms.
-pub(super) fn is_alike(one: &Terms, other: &Terms) -> bool {
+pub(super) fn has_same_terms(one: &Terms, other: &Terms) -> bool {
     let key = |terms: &Terms| {
         let (instrument, price, stop, qty) = (terms.instrument, terms.price, terms.stop_price, terms.qty);
         let (display, expire) = (terms.display, terms.expire);

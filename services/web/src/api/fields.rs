@@ -64,6 +64,25 @@ impl Fields {
         }
     }
 
+    /// Parses a batch, which is a JSON object with only the list `name`, and converts each item with `read`.
+    pub(crate) fn read_batch<T>(
+        body: &[u8],
+        name: &'static str,
+        lengths: &RangeInclusive<usize>,
+        mut read: impl FnMut(Self) -> T,
+    ) -> Result<Vec<T>, Problem> {
+        let mut items = Vec::new();
+        let take = |item| (items.len() < *lengths.end()).then(|| items.push(read(Self(item))));
+        if json_tree::for_each_item(body, name, take).is_some() && lengths.contains(&items.len()) {
+            return Ok(items);
+        }
+        // The body is malformed. Parse it as a whole, to find the error that any other body would get.
+        let mut fields = Self::of_body(body)?;
+        let items = fields.objects(name, lengths)?;
+        fields.finish()?;
+        Ok(items.into_iter().map(read).collect())
+    }
+
     /// Whether a field is present and not null.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|value| !matches!(value, Node::Null))
@@ -393,6 +412,34 @@ mod tests {
         let mut fields = body(r#"{"a": {"a": 1.5}, "b": [{}, {"c": true}]}"#);
         assert!(fields.object("a").is_ok_and(|inner| inner.is_some()));
         assert_eq!(fields.objects("b", &(1..=2)).map(|all| all.len()).ok(), Some(2));
+    }
+
+    #[test]
+    fn a_batch_is_read_like_any_other_body() {
+        for text in [
+            r#" { "list" : [{"a": 1}, {}] } "#,
+            r#"{"list": []}"#,
+            r#"{"list": [{}, {}, {}]}"#,
+            r#"{"list": [{}, 7]}"#,
+            r#"{"list": [{"a": 1, "a": 2}]}"#,
+            r#"{"list": [{}], "list": [{}]}"#,
+            r#"{"list": [{}], "more": null}"#,
+            r#"{"more": 1, "list": [{}]}"#,
+            r#"{"list": {"list": [{}]}}"#,
+            r#"{"list": [{}]} x"#,
+            r#"[{}]"#,
+            "{}",
+        ] {
+            let whole = Fields::of_body(text.as_bytes()).and_then(|mut fields| {
+                let items = fields.objects("list", &(1..=2))?;
+                fields.finish().map(|()| items.iter().map(|item| item.has("a")).collect::<Vec<_>>())
+            });
+            assert_eq!(
+                Fields::read_batch(text.as_bytes(), "list", &(1..=2), |item| item.has("a")),
+                whole,
+                "{text}"
+            );
+        }
     }
 
     #[test]

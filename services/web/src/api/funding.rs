@@ -3,6 +3,7 @@
 //! The payment service executes both and stores their state. This node only supplies the caller's account,
 //! and prefixes ids so that those of different participants cannot collide.
 
+use super::errors;
 use super::fields::Fields;
 use super::{Code, Problem, Trader, json};
 use crate::app::App;
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::sync::Arc;
-use utoipa::{IntoResponses, ToSchema};
+use utoipa::ToSchema;
 use wire::terms::{Trading, Verification};
 use wire::{Nanos, ParticipantId};
 
@@ -56,7 +57,7 @@ impl Payments {
             tracing::warn!("the payment service has not answered {method} {url}: {why}");
             let detail = "the payment service does not answer: repeat the request, with the same id";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
-                .later(Nanos::SECOND)
+                .with_retry_after(Nanos::SECOND)
         };
         let sent = self
             .client
@@ -148,6 +149,7 @@ pub(crate) struct NewDeposit {
     #[schema(pattern = "^[A-Za-z0-9_.:-]{1,40}$")]
     id: String,
     /// The amount, as a decimal string.
+    #[schema(format = "decimal")]
     amount: String,
     /// The currency code.
     currency: String,
@@ -163,6 +165,7 @@ pub(crate) struct NewWithdrawal {
     #[schema(pattern = "^[A-Za-z0-9_.:-]{1,40}$")]
     id: String,
     /// The amount, as a decimal string.
+    #[schema(format = "decimal")]
     amount: String,
     /// The currency code.
     currency: String,
@@ -192,6 +195,7 @@ pub(crate) struct Payment {
     /// returned.
     status: String,
     /// The amount, as a decimal string.
+    #[schema(format = "decimal")]
     amount: String,
     /// The currency code.
     currency: String,
@@ -240,58 +244,10 @@ impl Payment {
     }
 }
 
-#[derive(IntoResponses)]
-#[expect(dead_code, reason = "it only describes the API")]
-enum Errors {
-    #[response(status = 400, description = "malformed", content_type = "application/problem+json")]
-    Malformed(Problem),
-    #[response(status = 401, description = "without a valid key", content_type = "application/problem+json")]
-    Unauthorized(Problem),
-    #[response(
-        status = 403,
-        description = "this key or its owner may not do it",
-        content_type = "application/problem+json"
-    )]
-    Forbidden(Problem),
-    #[response(
-        status = 404,
-        description = "no such payment, or no payment service",
-        content_type = "application/problem+json"
-    )]
-    NotFound(Problem),
-    #[response(
-        status = 408,
-        description = "the body did not arrive in time",
-        content_type = "application/problem+json"
-    )]
-    Timeout(Problem),
-    #[response(status = 413, description = "the body is too long", content_type = "application/problem+json")]
-    TooLong(Problem),
-    #[response(
-        status = 422,
-        description = "the payment service rejects it",
-        content_type = "application/problem+json"
-    )]
-    Refused(Problem),
-    #[response(
-        status = 429,
-        description = "too many requests: see Retry-After",
-        content_type = "application/problem+json"
-    )]
-    TooMany(Problem),
-    #[response(
-        status = 503,
-        description = "no answer: repeat the request, with the same id",
-        content_type = "application/problem+json"
-    )]
-    Unavailable(Problem),
-}
-
 /// Shows whether the key's owner can deposit and withdraw.
 #[utoipa::path(
     get, path = "/v1/funding", tag = "account", operation_id = "getFunding",
-    responses((status = 200, description = "the key's owner can deposit", body = Funding), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "the key's owner can deposit", body = Funding), errors::OfFunding),
 )]
 pub(super) async fn show(State(app): State<Arc<App>>, trader: Trader) -> Result<Response, Problem> {
     let customer = Customer::of(&app, trader)?;
@@ -305,8 +261,7 @@ pub(super) async fn show(State(app): State<Arc<App>>, trader: Trader) -> Result<
 /// Begins a deposit by card. It needs the scope `transfer`.
 #[utoipa::path(
     post, path = "/v1/funding/deposits", tag = "account", operation_id = "createDeposit", request_body = NewDeposit,
-    responses((status = 200, description = "the deposit, to be paid at its `url`", body = Payment), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "the deposit, to be paid at its `url`", body = Payment), errors::OfFunding),
 )]
 pub(super) async fn deposit(
     State(app): State<Arc<App>>,
@@ -330,8 +285,7 @@ pub(super) async fn deposit(
 #[utoipa::path(
     get, path = "/v1/funding/deposits/{id}", tag = "account", operation_id = "getDeposit",
     params(("id" = String, Path, description = "your id for the payment", pattern = "^[A-Za-z0-9_.:-]{1,40}$")),
-    responses((status = 200, description = "the deposit", body = Payment), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "the deposit", body = Payment), errors::OfFunding),
 )]
 pub(super) async fn show_deposit(
     State(app): State<Arc<App>>,
@@ -347,8 +301,7 @@ pub(super) async fn show_deposit(
 /// Opens the provider's form for the bank details. It needs the scope `withdraw`.
 #[utoipa::path(
     post, path = "/v1/funding/onboarding", tag = "account", operation_id = "createOnboarding", request_body = NewOnboarding,
-    responses((status = 200, description = "a link to the provider's form", body = Onboarding), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "a link to the provider's form", body = Onboarding), errors::OfFunding),
 )]
 pub(super) async fn onboard(
     State(app): State<Arc<App>>,
@@ -365,8 +318,7 @@ pub(super) async fn onboard(
 /// Pays money out to the customer's bank. It needs the scope `withdraw`.
 #[utoipa::path(
     post, path = "/v1/funding/withdrawals", tag = "account", operation_id = "createWithdrawal", request_body = NewWithdrawal,
-    responses((status = 200, description = "the withdrawal was requested, by this attempt or an earlier one", body = Payment), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "the withdrawal was requested, by this attempt or an earlier one", body = Payment), errors::OfFunding),
 )]
 pub(super) async fn withdraw(
     State(app): State<Arc<App>>,
@@ -383,8 +335,7 @@ pub(super) async fn withdraw(
 #[utoipa::path(
     get, path = "/v1/funding/withdrawals/{id}", tag = "account", operation_id = "getWithdrawal",
     params(("id" = String, Path, description = "your id for the payment", pattern = "^[A-Za-z0-9_.:-]{1,40}$")),
-    responses((status = 200, description = "the withdrawal", body = Payment), Errors),
-    security(("key" = []))
+    responses((status = 200, description = "the withdrawal", body = Payment), errors::OfFunding),
 )]
 pub(super) async fn show_withdrawal(
     State(app): State<Arc<App>>,

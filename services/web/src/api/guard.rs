@@ -8,7 +8,7 @@ use super::trading_day;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{FromRef, FromRequestParts, Request, State};
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
@@ -94,7 +94,7 @@ impl Admission {
             }
         }
         if let Some(origin) = self.origin {
-            share(headers, origin);
+            add_cors_headers(headers, origin);
         }
         response
     }
@@ -104,7 +104,7 @@ impl Admission {
 /// current data. A read also waits until the state reflects all earlier responses (read your writes).
 pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Problem> {
     let now = app.clock.now();
-    if app.progress.is_current(now) && (!is_read || AnsweredOrders::arrived(app).await) {
+    if app.progress.is_current(now) && (!is_read || AnsweredOrders::wait_until_reflected(app).await) {
         return Ok(());
     }
     Err(Problem::not_current(
@@ -130,11 +130,11 @@ fn count(app: &App, client: Client, requests: u32) -> Result<(), Problem> {
 }
 
 pub(super) fn too_many(detail: String, wait: Nanos) -> Problem {
-    Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::TooManyRequests, detail).later(wait)
+    Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::TooManyRequests, detail).with_retry_after(wait)
 }
 
 /// Adds the CORS headers that let this origin read the response.
-fn share(headers: &mut HeaderMap, origin: HeaderValue) {
+fn add_cors_headers(headers: &mut HeaderMap, origin: HeaderValue) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
     let allowed = [
@@ -195,7 +195,7 @@ impl Trader {
         let found = app.keys.trusted.as_ref().and_then(|_| app.state().keyring.find(token));
         let session = found.ok_or_else(|| unauthorized("no key has this token"))?;
         let customer = app.state().customer_of(session);
-        Self { session, token, scopes: Scopes(0), customer, first_attempt: None }.renewed(app)
+        Self { session, token, scopes: Scopes(0), customer, first_attempt: None }.revalidated(app)
     }
 
     /// The identity under which this trader is rate-limited.
@@ -205,7 +205,7 @@ impl Trader {
 
     /// Checks that the key has not been revoked or expired since the connection authenticated, and refreshes
     /// its scopes.
-    pub(crate) fn renewed(self, app: &App) -> Result<Self, Problem> {
+    pub(crate) fn revalidated(self, app: &App) -> Result<Self, Problem> {
         match app.state().keyring.key(self.session) {
             None => Ok(self),
             Some(key) if key.is_valid_at(app.clock.now()) => Ok(Self { scopes: key.scopes, ..self }),
@@ -240,29 +240,63 @@ impl Trader {
     }
 }
 
-impl FromRequestParts<Arc<App>> for Trader {
-    type Rejection = Problem;
+/// Who may call a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Permission {
+    /// No key is needed. The public listener serves only these routes.
+    Anyone,
+    Read,
+    Trade,
+    ManageKeys,
+    Withdraw,
+    /// This is only a coarse check, which admits the scopes `transfer` and `manage`. The engine checks the
+    /// exact scope, which depends on the operation and on who owns the credit account.
+    WriteLedger,
+    /// Like `Read`, but only for a key in this node's key file, such as a coordinator's.
+    ReadLinks,
+    /// Like `WriteLedger`, but only for a key in this node's key file.
+    WriteLinks,
+}
 
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        let needed = match parts.uri.path().strip_prefix("/v1/wallet/") {
-            _ if matches!(parts.method, Method::GET | Method::HEAD) => Scopes::READ,
-            None if parts.uri.path().starts_with("/v1/keys") => Scopes::KEYS,
-            None if parts.uri.path() == "/v1/funding/deposits" => Scopes::TRANSFER,
-            None if parts.uri.path().starts_with("/v1/funding") => Scopes::WITHDRAW,
-            None => Scopes::TRADE,
-            // This is only a coarse check for wallet writes. The engine checks the exact scope, which depends
-            // on the operation and on who owns the credit account.
-            Some(_) => Scopes::TRANSFER,
-        };
-        let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
-        let trader = Self::authenticate(app, token)?;
-        if needed != Scopes::TRANSFER || !trader.scopes.includes(Scopes::MANAGE) {
-            trader.require(needed)?;
+impl Permission {
+    fn check(self, trader: Trader) -> Result<(), Problem> {
+        match self {
+            Self::Anyone => {}
+            Self::Read | Self::ReadLinks => trader.require(Scopes::READ)?,
+            Self::Trade => trader.require(Scopes::TRADE)?,
+            Self::ManageKeys => trader.require(Scopes::KEYS)?,
+            Self::Withdraw => trader.require(Scopes::WITHDRAW)?,
+            Self::WriteLedger | Self::WriteLinks if trader.scopes.includes(Scopes::MANAGE) => {}
+            Self::WriteLedger | Self::WriteLinks => trader.require(Scopes::TRANSFER)?,
         }
-        if trader.session.is_key() && parts.uri.path().starts_with("/v1/wallet/links/") {
+        if trader.session.is_key() && matches!(self, Self::ReadLinks | Self::WriteLinks) {
             let detail = "a coordinator needs a key in the web node's key file";
             return Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail));
         }
+        Ok(())
+    }
+}
+
+/// The state of one route's handler.
+#[derive(Clone)]
+pub(crate) struct RouteState {
+    pub(super) app: Arc<App>,
+    pub(super) permission: Permission,
+}
+
+impl FromRef<RouteState> for Arc<App> {
+    fn from_ref(state: &RouteState) -> Self {
+        Arc::clone(&state.app)
+    }
+}
+
+impl FromRequestParts<RouteState> for Trader {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &RouteState) -> Result<Self, Problem> {
+        let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
+        let trader = Self::authenticate(&state.app, token)?;
+        state.permission.check(trader)?;
         Ok(Self { first_attempt: trading_day::of_first_attempt(&parts.headers)?, ..trader })
     }
 }

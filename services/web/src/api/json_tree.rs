@@ -1,7 +1,7 @@
 //! A JSON tree for request bodies that minimizes allocations. A batch has thousands of objects and strings,
 //! so each object is a single vector and short strings are stored inline.
 
-use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Number, Value};
 use smol_str::SmolStr;
 use std::collections::BTreeSet;
@@ -157,6 +157,52 @@ impl<'de> Visitor<'de> for NodeVisitor {
             fields.add(name, value).map_err(A::Error::custom)?;
         }
         Ok(Node::Object(fields.object))
+    }
+}
+
+/// Parses a body whose only field is `name`, a list of objects, and passes each object to `take` as soon as it is
+/// read. No tree of the whole body is built, so the few allocations stay in the CPU cache. Returns `None` if the
+/// body has any other form, or if `take` does.
+pub(super) fn for_each_item(body: &[u8], name: &str, take: impl FnMut(Object) -> Option<()>) -> Option<()> {
+    let mut deserializer = serde_json::Deserializer::from_str(std::str::from_utf8(body).ok()?);
+    deserializer.deserialize_map(ItemsVisitor { name, take }).and_then(|()| deserializer.end()).ok()
+}
+
+/// Visits the body of a batch, and then its list.
+struct ItemsVisitor<'a, F> {
+    name: &'a str,
+    take: F,
+}
+
+impl<'de, F: FnMut(Object) -> Option<()>> DeserializeSeed<'de> for ItemsVisitor<'_, F> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_seq(self)
+    }
+}
+
+impl<'de, F: FnMut(Object) -> Option<()>> Visitor<'de> for ItemsVisitor<'_, F> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a batch")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<(), A::Error> {
+        if entries.next_key::<SmolStr>()?.is_none_or(|name| name != self.name) {
+            return Err(A::Error::custom("another field"));
+        }
+        // The deserializer rejects any further field.
+        entries.next_value_seed(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<(), A::Error> {
+        while let Some(item) = items.next_element()? {
+            let taken = if let Node::Object(object) = item { (self.take)(object) } else { None };
+            taken.ok_or_else(|| A::Error::custom("another item"))?;
+        }
+        Ok(())
     }
 }
 

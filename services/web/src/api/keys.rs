@@ -1,5 +1,6 @@
 //! Endpoints with which a participant lists, creates and revokes its own API keys.
 
+use super::errors;
 use super::fields::{Fields, Time, whole};
 use super::guard::Trader;
 use super::problem::{Code, Problem};
@@ -106,12 +107,8 @@ pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
     get, path = "/v1/keys", tag = "account", operation_id = "listKeys",
     responses(
         (status = 200, description = "the participant's keys, without their tokens", body = Keys),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::NotPermitted, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn list(State(app): State<Arc<App>>, trader: Trader) -> Response {
     let owner = app.state().ledger.participant_of(trader.session).unwrap_or_default();
@@ -125,17 +122,11 @@ pub(super) async fn list(State(app): State<Arc<App>>, trader: Trader) -> Respons
     post, path = "/v1/keys", tag = "account", operation_id = "createKey", request_body = NewKey,
     responses(
         (status = 201, description = "the key, with its token", body = Key),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the expiry is in the past, or there are too many keys", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: list the keys, and revoke one whose token you lack", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the expiry is in the past, or there are too many keys"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it"),
+        (status = 504, description = "timed out with an unknown outcome: list the keys, and revoke one whose token you lack"),
+        errors::NotPermitted,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn create(
     State(app): State<Arc<App>>,
@@ -162,14 +153,10 @@ pub(super) async fn create(
     params(("id" = String, Path, description = "the key's id", pattern = "^[0-9]{1,19}$")),
     responses(
         (status = 200, description = "the key is revoked", body = Key),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the participant has no such key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "the participant has no such key"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it"),
+        errors::NotPermitted, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn revoke(
     State(app): State<Arc<App>>,
@@ -211,7 +198,7 @@ async fn execute(
         )),
         _ => {
             submit::check(app, trader, operation, report).await?;
-            AnsweredOrders::arrived(app).await;
+            AnsweredOrders::wait_until_reflected(app).await;
             Ok(())
         }
     }

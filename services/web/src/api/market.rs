@@ -1,6 +1,7 @@
 //! Public market data: instruments, books, trades, candles. Responses are the same for all clients, so caches
 //! may keep them briefly.
 
+use super::errors;
 use super::fields::{Fields, Time};
 use super::problem::Problem;
 use super::{Cursor, PageSize, history_unavailable, instrument, json};
@@ -49,8 +50,10 @@ pub(crate) struct Book {
     /// The sequence number of the last event included, as in the WebSocket book channel.
     pub(crate) seq: u64,
     /// The bid levels as pairs of price and quantity, highest price first.
+    #[schema(format = "decimal")]
     pub(crate) bids: Vec<[String; 2]>,
     /// The ask levels as pairs of price and quantity, lowest price first.
+    #[schema(format = "decimal")]
     pub(crate) asks: Vec<[String; 2]>,
 }
 
@@ -89,10 +92,7 @@ pub(crate) struct ServerTime {
 /// Gives the server's time.
 #[utoipa::path(
     get, path = "/v1/time", tag = "market data", operation_id = "getTime",
-    responses(
-        (status = 200, description = "the server's time", body = ServerTime),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "the server's time", body = ServerTime))
 )]
 pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
     let time = millis(app.clock.now());
@@ -109,10 +109,7 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
     ),
     responses(
         (status = 200, description = "one for each instrument", body = Tickers),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::CatchingUp,
     )
 )]
 pub(super) async fn tickers(
@@ -157,9 +154,7 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
     params(("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments")),
     responses(
         (status = 200, description = "all instruments", body = Listings),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::CatchingUp,
     )
 )]
 pub(super) async fn instruments(
@@ -183,10 +178,7 @@ pub(super) async fn instruments(
     ),
     responses(
         (status = 200, description = "the best levels of each side", body = Book),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::CatchingUp,
     )
 )]
 pub(super) async fn book(
@@ -230,11 +222,7 @@ pub(super) async fn book(
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", body = Trades),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::InvalidTimes, errors::CatchingUp,
     )
 )]
 pub(super) async fn trades(
@@ -296,11 +284,7 @@ pub(super) async fn trades(
     ),
     responses(
         (status = 200, description = "the oldest first; the last one may still change", body = Candles),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::InvalidTimes, errors::CatchingUp,
     )
 )]
 pub(super) async fn candles(
@@ -329,7 +313,7 @@ pub(super) async fn candles(
 }
 
 /// Applies busts and corrections to recorded candles, and aggregates them into `interval`.
-fn standing(
+fn corrected_candles(
     app: &App,
     instrument: InstrumentId,
     interval: Interval,
@@ -369,7 +353,7 @@ fn last_candles(
         }
         found.extend(older.records.into_iter().map(|(_, candle)| candle));
     }
-    let mut candles = standing(app, instrument, interval, found.into_iter().rev());
+    let mut candles = corrected_candles(app, instrument, interval, found.into_iter().rev());
     candles.retain(|candle| period.contains(&candle.begin));
     candles.drain(..candles.len().saturating_sub(limit));
     Ok(candles)
@@ -394,7 +378,7 @@ fn first_candles(
     };
     let older = log.range(log.partition_point(&|candle| candle.begin >= period.start)?, wanted as u64)?;
     let found = older.into_iter().chain(recent).take(wanted).filter(|candle| candle.begin < period.end);
-    let mut candles = standing(app, instrument, interval, found);
+    let mut candles = corrected_candles(app, instrument, interval, found);
     candles.retain(|candle| period.contains(&candle.begin));
     candles.truncate(limit);
     Ok(candles)

@@ -1,5 +1,5 @@
 //! The HTTP routes: a public router for market data and the page, and a private router that adds the
-//! endpoints for API keys.
+//! endpoints for API keys. `routes` lists the endpoints with their permissions.
 //!
 //! Every request passes the admission checks in `guard`. Reads then move to a separate thread (`reads`), so
 //! that they do not delay writes. Orders continue in `trading`, and transfers in `wallet`.
@@ -11,6 +11,7 @@ mod csv;
 mod demo;
 mod description;
 mod entry;
+mod errors;
 pub(crate) mod fields;
 pub(crate) mod funding;
 pub(crate) mod guard;
@@ -27,6 +28,7 @@ pub(crate) mod problem;
 mod queue;
 mod reads;
 mod refusals;
+mod routes;
 pub(crate) mod trading;
 mod trading_day;
 pub(crate) mod wallet;
@@ -70,91 +72,31 @@ const STREAM_PATH: &str = "/v1/stream";
 
 /// The public routes.
 pub(crate) fn public(app: &Arc<App>) -> Router {
-    finish(market_data(), app)
+    let public = routes::needing_state().into_iter().filter(|route| route.0 == guard::Permission::Anyone);
+    finish(routes::router(app, public), app)
 }
 
 /// All routes, including those for owners of API keys.
 pub(crate) fn private(app: &Arc<App>) -> Router {
-    let trading = Router::new()
-        .route("/v1/order", get(orders::list).post(orders::place).delete(orders::cancel_all))
-        .route("/v1/order/{id}", get(orders::show).put(orders::change).delete(orders::cancel))
-        .route(
-            "/v1/order/byClientOrderId/{client_order_id}",
-            get(orders::show_by_client_order_id)
-                .put(orders::change_by_client_order_id)
-                .delete(orders::cancel_by_client_order_id),
-        )
-        .route("/v1/order/batch", post(orders::batch))
-        .route("/v1/order/cancelAllAfter", post(orders::cancel_all_after))
-        .route("/v1/participant/order", get(participant::list).delete(participant::cancel_all))
-        .route("/v1/participant/order/{id}", axum::routing::delete(participant::cancel))
-        .route("/v1/participant/execution", get(participant::executions))
-        .route("/v1/participant/killSwitch", post(participant::turn_kill_switch))
-        .route("/v1/keys", get(keys::list).post(keys::create))
-        .route("/v1/keys/{id}", axum::routing::delete(keys::revoke))
-        .route("/v1/funding", get(funding::show))
-        .route("/v1/funding/deposits", post(funding::deposit))
-        .route("/v1/funding/deposits/{id}", get(funding::show_deposit))
-        .route("/v1/funding/onboarding", post(funding::onboard))
-        .route("/v1/funding/withdrawals", post(funding::withdraw))
-        .route("/v1/funding/withdrawals/{id}", get(funding::show_withdrawal))
-        .route("/v1/execution", get(account::executions))
-        .route("/v1/movement", get(account::movements))
-        .route("/v1/account", get(account::holdings))
-        .route("/v1/wallet/accounts", get(wallet::reads::accounts).post(wallet::singles::open))
-        .route("/v1/wallet/accounts/{account}", get(wallet::reads::account))
-        .route("/v1/wallet/accounts/{account}/history", get(wallet::reads::history))
-        .route("/v1/wallet/postings", get(wallet::reads::postings))
-        .route("/v1/wallet/balance_transfer", post(wallet::singles::balance_transfer))
-        .route(wallet::bulk::PATH, post(wallet::bulk::bulk))
-        .route("/v1/wallet/transfers", post(wallet::singles::transfer_legs))
-        .route(
-            "/v1/wallet/transfers/{transaction_id}",
-            get(wallet::reads::transfer).delete(wallet::clusters::cancel),
-        )
-        .route("/v1/wallet/links/poll", post(wallet::links::poll))
-        .route(wallet::links::STEPS_PATH, post(wallet::links::steps))
-        .route("/v1/wallet/links/entries", get(wallet::links::entries))
-        .route("/v1/wallet/sent", get(wallet::clusters::sent))
-        .route("/v1/wallet/sent/{credit_id}/post", post(wallet::clusters::post_sent))
-        .route("/v1/wallet/sent/{credit_id}/void", post(wallet::clusters::void_sent))
-        .route("/v1/wallet/groups", post(wallet::groups::execute))
-        .route("/v1/wallet/transfers/{transaction_id}/reverse", post(wallet::singles::reverse))
-        .route("/v1/wallet/accounts/{account}/status", post(wallet::singles::set_status))
-        .route("/v1/wallet/accounts/{account}/limits", post(wallet::singles::set_limits))
-        .route("/v1/wallet/accounts/{account}/metadata", post(wallet::singles::set_metadata))
-        .route("/v1/wallet/holds", get(wallet::reads::holds).post(wallet::singles::hold))
-        .route("/v1/wallet/holds/{transaction_id}/post", post(wallet::singles::post_hold))
-        .route("/v1/wallet/holds/{transaction_id}/void", post(wallet::singles::void_hold));
-    finish(market_data().merge(trading), app)
-}
-
-/// The public routes that require this node's state to be current.
-fn market_data() -> Router<Arc<App>> {
-    Router::new()
-        .route("/v1/marketdata/instruments", get(market::instruments))
-        .route("/v1/marketdata/orderBook/L2", get(market::book))
-        .route("/v1/marketdata/trades", get(market::trades))
-        .route("/v1/marketdata/candles", get(market::candles))
-        .route("/v1/marketdata/ticker", get(market::tickers))
+    finish(routes::router(app, routes::needing_state()), app)
 }
 
 /// The routes that work even while this node's state is stale. WebSocket channels check for that themselves.
-fn others(app: &Arc<App>) -> Router<Arc<App>> {
+fn stateless_routes(app: &Arc<App>) -> Router<Arc<App>> {
     Router::new()
         .route("/v1/openapi.json", get(description::show))
         .route("/", get(page::index))
         .route("/assets/{name}", get(page::asset))
         .route_layer(from_fn_with_state(Arc::clone(app), reads::count))
         .route(STREAM_PATH, get(stream))
-        .route("/v1/time", get(market::time))
         .route("/v1/demo/kill", post(demo::kill))
+        .merge(routes::router(app, routes::stateless()))
 }
 
 fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
     state
         .route_layer(from_fn_with_state(Arc::clone(app), with_state))
-        .merge(others(app))
+        .merge(stateless_routes(app))
         .fallback(|| async { Problem::not_found(Code::NotFound, "no such endpoint; see /v1/openapi.json") })
         .method_not_allowed_fallback(|method: Method| async move {
             let detail = format!("this endpoint does not support {method}");
@@ -171,7 +113,7 @@ async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Nex
     let response = match admission.rejection.take() {
         Some(response) => *response,
         None if reads::is_read(&request) => {
-            reads::move_aside(&app, respond(Arc::clone(&app), request, next)).await
+            reads::run_on_read_thread(&app, respond(Arc::clone(&app), request, next)).await
         }
         None => respond(Arc::clone(&app), request, next).await,
     };
@@ -303,7 +245,8 @@ pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
         tracing::error!(%error, "the history cannot be read");
         "this web node cannot read its history at the moment: ask another one"
     };
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::HistoryUnavailable, detail).later(wire::Nanos::SECOND)
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::HistoryUnavailable, detail)
+        .with_retry_after(wire::Nanos::SECOND)
 }
 
 /// The instrument with this symbol.

@@ -4,6 +4,7 @@
 //! batches and WebSockets share.
 
 use super::entry;
+use super::errors;
 use super::fields::{Fields, Time};
 use super::guard::Trader;
 use super::list_cursor::List;
@@ -111,13 +112,13 @@ pub(crate) struct ChangeOf {
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     idempotency_key: Option<String>,
     /// The new limit price.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     price: Option<String>,
     /// The new stop price.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
     /// The new total quantity, including the filled quantity.
-    #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,
 }
 
@@ -213,18 +214,10 @@ fn respond(answered: Answered) -> Result<Response, Problem> {
     responses(
         (status = 201, description = "the order was accepted; this is its state", body = Order, headers(("Location" = String, description = "the URL of the order"))),
         (status = 200, description = "the order already placed with this idempotency key, or the estimate for `dryRun`", body = PlacedOrPreview),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request"),
+        errors::NotPermitted, errors::Unreachable, errors::OutcomeOfKeyUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn place(
     State(app): State<Arc<App>>,
@@ -242,12 +235,8 @@ pub(super) async fn place(
     params(("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$")),
     responses(
         (status = 200, description = "the current state", body = Order),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownOrder, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn show(
     State(app): State<Arc<App>>,
@@ -263,12 +252,8 @@ pub(super) async fn show(
     params(("clientOrderId" = String, Path, description = "the client order id: an open one, or one of this trading day", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")),
     responses(
         (status = 200, description = "the current state", body = Order),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownOrder, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn show_by_client_order_id(
     State(app): State<Arc<App>>,
@@ -293,15 +278,8 @@ pub(super) async fn show_by_client_order_id(
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn list(
     State(app): State<Arc<App>>,
@@ -367,17 +345,10 @@ pub(crate) fn list_of(
     ),
     responses(
         (status = 200, description = "the orders were cancelled atomically", body = CancelledAll),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "the Idempotency-Key was used for another request"),
+        errors::NotPermitted, errors::UnknownSymbol, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel_all(
     State(app): State<Arc<App>>,
@@ -401,19 +372,10 @@ pub(super) async fn cancel_all(
     ),
     responses(
         (status = 200, description = "the order was changed; this is its state", body = Order),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the order is already filled, cancelled or changed, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the order is already filled, cancelled or changed, or a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request"),
+        errors::NotPermitted, errors::UnknownOrder, errors::Unreachable, errors::OutcomeOfKeyUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn change(
     State(app): State<Arc<App>>,
@@ -435,19 +397,10 @@ pub(super) async fn change(
     ),
     responses(
         (status = 200, description = "the order was changed; this is its state", body = Order),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the order is already filled, cancelled or changed, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the order is already filled, cancelled or changed, or a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request"),
+        errors::NotPermitted, errors::UnknownOrder, errors::Unreachable, errors::OutcomeOfKeyUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn change_by_client_order_id(
     State(app): State<Arc<App>>,
@@ -469,16 +422,10 @@ pub(super) async fn change_by_client_order_id(
     ),
     responses(
         (status = 200, description = "the order was cancelled; this is its final state", body = Order),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the order is already filled or cancelled, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the order is already filled or cancelled, or a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "the Idempotency-Key was used for another request"),
+        errors::Malformed, errors::UnknownOrder, errors::Unreachable, errors::OutcomeOfKeyUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel(
     State(app): State<Arc<App>>,
@@ -499,16 +446,10 @@ pub(super) async fn cancel(
     ),
     responses(
         (status = 200, description = "the order was cancelled; this is its final state", body = Order),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key has no such order", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the order is already filled or cancelled, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the order is already filled or cancelled, or a request with this Idempotency-Key is in progress"),
+        (status = 422, description = "the Idempotency-Key was used for another request"),
+        errors::Malformed, errors::UnknownOrder, errors::Unreachable, errors::OutcomeOfKeyUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel_by_client_order_id(
     State(app): State<Arc<App>>,
@@ -525,17 +466,8 @@ pub(super) async fn cancel_by_client_order_id(
     post, path = "/v1/order/cancelAllAfter", tag = "orders", operation_id = "cancelAllOrdersAfter", request_body = CancelAllAfter,
     responses(
         (status = 200, description = "the exchange has stored the deadline", body = Countdown),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel_all_after(
     State(app): State<Arc<App>>,
@@ -550,15 +482,9 @@ pub(super) async fn cancel_all_after(
     post, path = "/v1/order/batch", tag = "orders", operation_id = "batchOrders", request_body = Batch,
     responses(
         (status = 200, description = "each request has its own answer", body = BatchResults),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the batch has an Idempotency-Key header; give each request its own key instead", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the batch has an Idempotency-Key header; give each request its own key instead"),
+        (status = 503, description = "this node is catching up with the exchange; nothing was done"),
     ),
-    security(("key" = []))
 )]
 pub(super) async fn batch(
     State(app): State<Arc<App>>,
@@ -580,8 +506,7 @@ pub(super) async fn batch(
     // Each future sends its request on its first poll, unless it has to wait. `join_all` polls them in batch
     // order.
     let queue = RequestQueue::default();
-    let requests: Vec<_> =
-        requests.into_iter().map(|request| trading::submit(&app, &queue, trader, request)).collect();
+    let requests = requests.into_iter().map(|request| trading::submit(&app, &queue, trader, request));
     let results = futures_util::future::join_all(requests).await;
     Ok(super::json(&BatchResults { results: results.into_iter().map(BatchResult::from).collect() }))
 }

@@ -3,6 +3,7 @@
 
 use super::Format;
 use super::account::Executions;
+use super::errors;
 use super::fields::{Fields, Time, whole};
 use super::guard::Trader;
 use super::list_cursor::List;
@@ -45,16 +46,8 @@ pub(crate) struct KillSwitch {
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
-        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::CursorLost, errors::InvalidTimes, errors::NotPermitted, errors::UnknownSymbol, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn list(
     State(app): State<Arc<App>>,
@@ -82,15 +75,8 @@ pub(super) async fn list(
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Executions = "application/json"), (String = "text/csv"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn executions(
     State(app): State<Arc<App>>,
@@ -108,15 +94,8 @@ pub(super) async fn executions(
     delete, path = "/v1/participant/order", tag = "orders", operation_id = "cancelParticipantOrders",
     responses(
         (status = 200, description = "the orders were cancelled atomically", body = CancelledAll),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        errors::Malformed, errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel_all(
     State(app): State<Arc<App>>,
@@ -135,15 +114,9 @@ pub(super) async fn cancel_all(
     params(("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$")),
     responses(
         (status = 200, description = "the order is cancelled", body = CancelledAll),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the participant has no such open order", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "the participant has no such open order"),
+        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn cancel(
     State(app): State<Arc<App>>,
@@ -167,17 +140,8 @@ pub(super) async fn cancel(
     post, path = "/v1/participant/killSwitch", tag = "orders", operation_id = "turnKillSwitch", request_body = KillSwitch,
     responses(
         (status = 200, description = "the switch is set", body = CancelledAll),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(super) async fn turn_kill_switch(
     State(app): State<Arc<App>>,

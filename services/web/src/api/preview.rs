@@ -26,16 +26,22 @@ const MILLION: i128 = 1_000_000;
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Preview {
     /// The quantity that would fill immediately.
+    #[schema(format = "decimal")]
     pub(crate) filled_quantity: String,
     /// The unfilled quantity, which would stay open or be cancelled, depending on the time in force.
+    #[schema(format = "decimal")]
     pub(crate) remaining_quantity: String,
     /// The average price of the estimated fills.
+    #[schema(format = "decimal")]
     pub(crate) average_price: Option<String>,
     /// The value of the estimated fills, excluding the fee.
+    #[schema(format = "decimal")]
     pub(crate) value: String,
     /// The fee for the estimated fills.
+    #[schema(format = "decimal")]
     pub(crate) fee: String,
     /// The maximum funds needed: money including the fee for a buy, shares or the base asset for a sell.
+    #[schema(format = "decimal")]
     pub(crate) required: String,
     /// The currency or symbol of `required`.
     pub(crate) required_asset: String,

@@ -251,7 +251,7 @@ impl Problem {
         let detail = format!(
             "this web node does not have the present state of the exchange, only that of event {event}: {then}"
         );
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, detail).later(wait)
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, detail).with_retry_after(wait)
     }
 
     /// The value of the Retry-After header, in seconds.
@@ -271,7 +271,7 @@ impl Problem {
     }
 
     /// Adds the engine's reason, for scripts that tell one rejected command from another.
-    pub(crate) fn because(self, reason: wire::event::RejectReason) -> Self {
+    pub(crate) fn with_reason(self, reason: wire::event::RejectReason) -> Self {
         let mut name = format!("{reason:?}");
         name[..1].make_ascii_lowercase();
         Self { reason: Some(name.into()), ..self }
@@ -288,7 +288,7 @@ impl Problem {
     }
 
     /// Adds the time after which a retry may succeed.
-    pub(crate) fn later(self, after: Nanos) -> Self {
+    pub(crate) fn with_retry_after(self, after: Nanos) -> Self {
         Self { retry_after: Some(after.0.div_ceil(Nanos::SECOND.0).max(1)), ..self }
     }
 }

@@ -84,20 +84,22 @@ impl Turn {
     /// If the exchange did not respond to one of the earlier requests, this request fails without being sent:
     /// the earlier one may still take effect, so the order's terms are unknown. Failing early also bounds the
     /// wait.
-    pub(crate) async fn run<T>(
+    ///
+    /// `request` is a closure because a future that is passed to an `async fn` takes its size twice.
+    pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
         mut self,
-        request: impl Future<Output = Result<T, Problem>>,
+        request: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
         if let Some(start) = self.start.take()
             && start.await.is_err()
         {
             let detail = "not sent, because the exchange did not answer an earlier request about the same order: resend both";
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
-            return Err(problem.later(Nanos::SECOND));
+            return Err(problem.with_retry_after(Nanos::SECOND));
         }
         // Assume failure until there is a result, because this future is dropped if the client disconnects.
         self.has_failed = true;
-        let result = request.await;
+        let result = request().await;
         self.has_failed =
             result.as_ref().is_err_and(|problem| problem.status >= StatusCode::SERVICE_UNAVAILABLE.as_u16());
         result
@@ -138,7 +140,7 @@ mod tests {
 
     fn answer(turn: Turn, status: StatusCode) -> Option<u16> {
         let result =
-            turn.run(async { Err::<(), _>(Problem::new(status, Code::Rejected, "")) }).now_or_never();
+            turn.run(|| async { Err::<(), _>(Problem::new(status, Code::Rejected, "")) }).now_or_never();
         result.and_then(Result::err).map(|problem| problem.status)
     }
 

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 /// about a fifth of the read thread's throughput.
 const BYTES_PER_REQUEST: [u64; 2] = [4 << 10, 32 << 10];
 /// The cost of a byte of CSV relative to a byte of JSON.
-const TABLE_FACTOR: u64 = 4;
+const CSV_COST_FACTOR: u64 = 4;
 /// The number of scanned records that count as one request.
 const RECORDS_PER_REQUEST: u64 = 256;
 
@@ -35,7 +35,7 @@ pub(super) fn is_read(request: &Request) -> bool {
 }
 
 /// Runs a request on the read thread. It is cancelled if the client disconnects.
-pub(super) fn move_aside<F>(app: &App, read: F) -> impl Future<Output = Response> + use<F>
+pub(super) fn run_on_read_thread<F>(app: &App, read: F) -> impl Future<Output = Response> + use<F>
 where
     F: Future<Output = Response> + Send + 'static,
 {
@@ -62,7 +62,7 @@ pub(super) async fn count(State(app): State<Arc<App>>, request: Request, next: N
     let response = next.run(request).await;
     let is_table =
         response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/csv"));
-    let work = response.body().size_hint().lower() * if is_table { TABLE_FACTOR } else { 1 };
+    let work = response.body().size_hint().lower() * if is_table { CSV_COST_FACTOR } else { 1 };
     let cost = work / BYTES_PER_REQUEST[usize::from(matches!(client, Client::Address(_)))];
     app.reads.charge(app.clock.now(), client, u32::try_from(cost).unwrap_or(u32::MAX));
     response

@@ -103,17 +103,17 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         }
         R::BookFull => {
             let detail = "the exchange has no capacity for it at the moment";
-            Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail).later(Nanos::SECOND)
+            Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail).with_retry_after(Nanos::SECOND)
         }
         R::NotLoggedOn => {
             let detail = "the session of this key is not logged on: try again";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
-                .later(Nanos::SECOND)
+                .with_retry_after(Nanos::SECOND)
         }
         R::IdUnchecked => {
             let detail = "the exchange could not compare the id with the oldest ones of the day: try again";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
-                .later(Nanos::SECOND)
+                .with_retry_after(Nanos::SECOND)
         }
         R::OpenOrdersLimit => {
             rejected(Code::OpenOrdersLimit, "the account has as many open orders as it may have")

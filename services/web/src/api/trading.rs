@@ -26,6 +26,8 @@ use crate::pending::RequestOutcome;
 use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
+use smallvec::SmallVec;
+use std::pin::Pin;
 use std::sync::Arc;
 use wire::event::RejectReason;
 use wire::terms::{SelfTrade, Side, Terms};
@@ -108,7 +110,7 @@ impl Target {
             key.cl_ord_ids.into_iter().find_map(|id| state.order_entered_as(trader.session, id))
         };
         let mut found = search(&app.state());
-        if found.is_none() && AnsweredOrders::arrived(app).await {
+        if found.is_none() && AnsweredOrders::wait_until_reflected(app).await {
             found = search(&app.state());
         }
         if found.is_none() {
@@ -158,11 +160,11 @@ async fn place_order(
     }
     if is_dry_run {
         // A dry run is a read, so it must reflect all earlier responses.
-        AnsweredOrders::arrived(app).await;
+        AnsweredOrders::wait_until_reflected(app).await;
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
     let session = if is_dry_run { trader.session } else { owner_of_new_orders(app, trader).await? };
-    let (request, requested, mut known) = {
+    let (mut request, requested, mut known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
@@ -187,7 +189,7 @@ async fn place_order(
         let request = ExchangeRequest {
             first_attempt: trader.first_attempt,
             cl_ord_id,
-            string: key.as_ref().and_then(|key| key.string_beside(cl_ord_id)),
+            string: key.as_ref().and_then(|key| key.full_text_if_needed(cl_ord_id)),
             instrument: terms.instrument,
             symbol,
             side: terms.side,
@@ -211,7 +213,7 @@ async fn place_order(
     {
         return repeated(first);
     }
-    match send_request(app, trader, session, request).await? {
+    match send_request(app, trader, session, &mut request).await? {
         RequestOutcome::Reported(report) => {
             known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
@@ -288,7 +290,7 @@ pub(super) async fn change(
     let subject = Subject::Order(trader.session, [find_known(app, trader, id)?.entered_as; 4]);
     // A replace resends the terms that it leaves unchanged, so it could undo a concurrent replace from
     // another connection. Serialize them.
-    app.changes.push(subject).run(change_known(app, trader, id, key, fields)).await
+    app.changes.push(subject).run(|| change_known(app, trader, id, key, fields)).await
 }
 
 async fn change_known(
@@ -303,7 +305,7 @@ async fn change_known(
     let changes = Changes::read(fields, decimals)?;
     let is_same = |first: &ExecutedRequest| {
         matches!(first, ExecutedRequest::Changed { order, before, after }
-            if *order == id && entry::is_alike(after, &changes.apply(before)))
+            if *order == id && entry::has_same_terms(after, &changes.apply(before)))
     };
     if find_repeated(app, trader, key.as_ref(), is_same)?.is_some() {
         return order(StatusCode::OK, find_order(app, trader, id)?);
@@ -314,7 +316,7 @@ async fn change_known(
     (changed.json.price, changed.json.stop_price) = (text(terms.price), text(terms.stop_price));
     changed.terms = terms;
     let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals);
-    alter(app, trader, id, key.as_ref(), changed, Alteration { symbol, kind }, &is_same).await
+    alter(app, trader, id, key.as_ref(), changed, ReplaceOrCancel { symbol, kind }, &is_same).await
 }
 
 /// Cancels an order.
@@ -333,11 +335,11 @@ pub(super) async fn cancel(
     let known = find_known(app, trader, id)?;
     let (symbol, _) = symbol_and_decimals(app, known.terms.instrument)?;
     let kind = RequestKind::Cancel(known.cl_ord_id);
-    alter(app, trader, id, key.as_ref(), Box::new(known), Alteration { symbol, kind }, &is_same).await
+    alter(app, trader, id, key.as_ref(), Box::new(known), ReplaceOrCancel { symbol, kind }, &is_same).await
 }
 
 /// A request to replace or cancel an order, with the order's symbol.
-struct Alteration {
+struct ReplaceOrCancel {
     symbol: Symbol,
     kind: RequestKind,
 }
@@ -350,21 +352,21 @@ async fn alter(
     id: OrderId,
     key: Option<&IdempotencyKey>,
     mut known: Box<KnownOrder>,
-    Alteration { symbol, kind }: Alteration,
+    ReplaceOrCancel { symbol, kind }: ReplaceOrCancel,
     is_same: &impl Fn(&ExecutedRequest) -> bool,
 ) -> Answered {
     let cl_ord_id = cl_ord_id_of(app, key);
-    let request = ExchangeRequest {
+    let mut request = ExchangeRequest {
         first_attempt: trader.first_attempt,
         cl_ord_id,
-        string: key.and_then(|key| key.string_beside(cl_ord_id)),
+        string: key.and_then(|key| key.full_text_if_needed(cl_ord_id)),
         instrument: known.terms.instrument,
         symbol,
         side: known.terms.side,
         account: wire::AccountId(0),
         kind,
     };
-    match send_request(app, trader, known.owner, request).await? {
+    match send_request(app, trader, known.owner, &mut request).await? {
         RequestOutcome::Reported(report) if report.order == id => {
             if matches!(kind, RequestKind::Replace(..)) {
                 known.cl_ord_id = cl_ord_id;
@@ -405,7 +407,7 @@ pub(crate) async fn cancel_all(
         // remove the orders placed since, so catch up with the log to detect the retry. If catching up fails,
         // cancel anyway, because leaving the old orders in the book would be worse.
         _ = catch_up_if_possible(app, trader).await;
-        AnsweredOrders::arrived(app).await;
+        AnsweredOrders::wait_until_reflected(app).await;
     }
     let (scope, instrument, symbol) = match symbol {
         Some(symbol) => {
@@ -434,7 +436,7 @@ pub(super) async fn mass_cancel(
     symbol: Symbol,
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
-    let request = ExchangeRequest {
+    let mut request = ExchangeRequest {
         first_attempt: trader.first_attempt,
         cl_ord_id,
         string: None,
@@ -444,7 +446,7 @@ pub(super) async fn mass_cancel(
         side: Side::Buy,
         kind,
     };
-    match send_request(app, trader, owner_of_new_orders(app, trader).await?, request).await? {
+    match send_request(app, trader, owner_of_new_orders(app, trader).await?, &mut request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
             Ok(orders)
@@ -526,7 +528,7 @@ pub(crate) fn submit(
 ) -> impl Future<Output = Answered> + use<> {
     let turn = queue.push(subject(app, trader, &fields));
     let app = Arc::clone(app);
-    turn.run(async move { carry_out(&app, trader, fields).await })
+    turn.run(move || execute_request(app, trader, fields))
 }
 
 /// The orders that a request is about, whether it names them by `id` or by `clientOrderId`.
@@ -553,38 +555,46 @@ fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
     }
 }
 
-async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
-    let now = app.clock.now();
-    if !app.progress.is_current(now) {
-        return Err(Problem::not_current(&app.progress, now, "nothing was done; try again later"));
-    }
-    let mut requests = Vec::with_capacity(1);
+/// A request of a batch or on a WebSocket, with its fields.
+fn read_request(mut fields: Fields) -> Result<(&'static str, Fields), Problem> {
+    let mut requests = SmallVec::<[_; 1]>::new();
     for name in REQUESTS {
         requests.extend(fields.object(name)?.map(|request| (name, request)));
     }
     fields.finish()?;
-    match requests.pop().filter(|_| requests.is_empty()) {
-        Some(("place", order)) => place(app, trader, None, order).await,
-        Some(("change", mut order)) => {
-            let (target, key) = (Target::read(&mut order)?, read_own_key(&mut order)?);
-            change(app, trader, &target, key, order).await
-        }
-        Some(("cancel", mut order)) => {
-            let (target, key) = (Target::read(&mut order)?, read_own_key(&mut order)?);
-            order.finish()?;
-            cancel(app, trader, &target, key).await
-        }
-        Some(("cancelAllAfter", switch)) => cancel_all_after(app, trader, switch).await,
-        Some(("cancelAll", mut all)) => {
-            let (symbol, key) = (all.text("symbol")?, read_own_key(&mut all)?);
-            all.finish()?;
-            cancel_all(app, trader, symbol.as_deref(), key).await
-        }
-        _ => {
-            let detail = "give exactly one of place, change, cancel, cancelAll and cancelAllAfter";
-            Err(Problem::rule("place", Code::MalformedRequest, detail))
-        }
+    requests.pop().filter(|_| requests.is_empty()).ok_or_else(|| {
+        let detail = "give exactly one of place, change, cancel, cancelAll and cancelAllAfter";
+        Problem::rule("place", Code::MalformedRequest, detail)
+    })
+}
+
+/// A batch has a future for each request, as large as the largest kind of request needs. All kinds but new
+/// orders are therefore boxed.
+async fn execute_request(app: Arc<App>, trader: Trader, fields: Fields) -> Answered {
+    let (app, now) = (&*app, app.clock.now());
+    if !app.progress.is_current(now) {
+        return Err(Problem::not_current(&app.progress, now, "nothing was done; try again later"));
     }
+    let (name, mut request) = read_request(fields)?;
+    let boxed: Pin<Box<dyn Future<Output = Answered> + Send>> = match name {
+        "place" => return place(app, trader, None, request).await,
+        "change" => {
+            let (target, key) = (Target::read(&mut request)?, read_own_key(&mut request)?);
+            Box::pin(async move { change(app, trader, &target, key, request).await })
+        }
+        "cancel" => {
+            let (target, key) = (Target::read(&mut request)?, read_own_key(&mut request)?);
+            request.finish()?;
+            Box::pin(async move { cancel(app, trader, &target, key).await })
+        }
+        "cancelAll" => {
+            let (symbol, key) = (request.text("symbol")?, read_own_key(&mut request)?);
+            request.finish()?;
+            Box::pin(async move { cancel_all(app, trader, symbol.as_deref(), key).await })
+        }
+        _ => Box::pin(cancel_all_after(app, trader, request)),
+    };
+    boxed.await
 }
 
 /// Reads the field `idempotencyKey`, which replaces the header in batches and on WebSockets.
@@ -597,7 +607,7 @@ async fn send_request(
     app: &App,
     trader: Trader,
     owner: SessionId,
-    mut request: ExchangeRequest,
+    request: &mut ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
         let detail = "this listener accepts no orders";
@@ -616,7 +626,7 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
         RequestError::Unreachable => (StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable),
         RequestError::Unknown => (StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown),
     };
-    Problem::new(status, code, error.to_string()).later(Nanos::SECOND)
+    Problem::new(status, code, error.to_string()).with_retry_after(Nanos::SECOND)
 }
 
 /// Fails if the engine has rejected an order with these terms because its stop price is already reached.
@@ -639,7 +649,8 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
             Err(refusals::of_order(reason, &app.state(), instrument))
         }
         RequestOutcome::GatewayRejected { reason, retryable: true } => {
-            Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason).later(Nanos::SECOND))
+            Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason)
+                .with_retry_after(Nanos::SECOND))
         }
         RequestOutcome::GatewayRejected { reason, retryable: false } => {
             Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, reason))
@@ -712,4 +723,19 @@ fn symbol_and_decimals(app: &App, instrument: InstrumentId) -> Result<(Symbol, D
     terms
         .map(|terms| (terms.symbol, Decimals::of(&terms)))
         .ok_or_else(|| refusals::of(RejectReason::UnknownInstrument, None))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A future is copied several times before it runs, and a batch has one for each of its requests.
+    #[test]
+    fn the_future_of_a_request_in_a_batch_stays_small() {
+        fn size_of_result<'a, F>(_: impl Fn(&'a Arc<App>, &'a RequestQueue, Trader, Fields) -> F) -> usize {
+            size_of::<F>()
+        }
+        let size = size_of_result(submit);
+        assert!(size <= 3_072, "it has {size} bytes: box the rare cases that await something");
+    }
 }

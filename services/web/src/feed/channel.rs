@@ -45,7 +45,7 @@ impl Update {
     /// This update's message for a client that has received everything up to event `seen`. Web nodes group
     /// events into updates differently, so for a client that reconnected from another node, `seen` can fall
     /// inside this update. The message's `after` field is then rewritten to `seen`.
-    fn continuing(&self, seen: u64) -> Utf8Bytes {
+    fn message_after(&self, seen: u64) -> Utf8Bytes {
         match self.text.split_once(',') {
             Some((_, fields)) if seen > self.after => with_after(seen, fields),
             _ => self.text.clone(),
@@ -136,7 +136,7 @@ impl Channel {
         let first = log.updates.front().map_or(last, |first| first.after);
         if let Some(seen) = seen.filter(|seen| (first..=last).contains(seen)) {
             let from = log.updates.partition_point(|update| update.seq <= seen);
-            let texts = log.updates.range(from..).map(|update| update.continuing(seen)).collect();
+            let texts = log.updates.range(from..).map(|update| update.message_after(seen)).collect();
             return NewUpdates { texts, seen: Some(last) };
         }
         // Release the lock before serializing the snapshot, so that the publishing thread does not wait.

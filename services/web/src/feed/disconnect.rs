@@ -74,7 +74,7 @@ impl CancelOnDisconnect {
         trading::require_rules_6(app, REQUEST)?;
         self.armed = (timeout_ms > 0).then(|| (trader, Duration::from_millis(timeout_ms)));
         let (app, owner) = (Arc::clone(app), self.owner);
-        Ok(queue.push(Subject::All).run(async move {
+        Ok(queue.push(Subject::All).run(move || async move {
             let deadline =
                 (timeout_ms > 0).then(|| app.clock.now().saturating_add(Nanos::from_millis(timeout_ms)));
             Deadlines::set(&app, trader, owner, deadline).await?;
@@ -102,7 +102,7 @@ impl CancelOnDisconnect {
     pub(super) fn handle_end(&self, app: &Arc<App>, queue: &RequestQueue) {
         let Some((trader, _)) = self.armed else { return };
         let (app, owner) = (Arc::clone(app), self.owner);
-        tokio::spawn(queue.push(Subject::All).run(async move {
+        tokio::spawn(queue.push(Subject::All).run(move || async move {
             trading::cancel_all(&app, trader, None, None).await?;
             Deadlines::set(&app, trader, owner, None).await
         }));

@@ -17,7 +17,7 @@ const MAX_CHANGES: u64 = 200;
 const SNAPSHOT_FILLS: u64 = 50;
 
 /// What a subscriber gets next.
-pub(super) enum OrderNews {
+pub(super) enum NextOrderMessage {
     Update(String),
     Snapshot(OrderSnapshot<OrderCopy>),
 }
@@ -47,7 +47,7 @@ impl OrderCursor {
     ///
     /// # Errors
     /// The log cannot be read.
-    pub(super) fn next_news(&mut self, app: &App) -> io::Result<Option<OrderNews>> {
+    pub(super) fn next_news(&mut self, app: &App) -> io::Result<Option<NextOrderMessage>> {
         let key = LogKey::OrderUpdates(self.owner);
         let (log, seen, logged_after) = {
             let state = app.state();
@@ -88,7 +88,7 @@ impl OrderCursor {
         };
         let seq = { last.event }.0;
         self.seen = Some(seq);
-        Ok(Some(OrderNews::Update(self.text(app, update(&updates, seen, seq, app)))))
+        Ok(Some(NextOrderMessage::Update(self.text(app, update(&updates, seen, seq, app)))))
     }
 
     /// The `scope` of the messages. It is needed because one connection can subscribe to both a key's and its
@@ -107,7 +107,7 @@ impl OrderCursor {
     }
 
     /// The owner's open orders, and its last executions.
-    fn snapshot(&mut self, app: &App) -> io::Result<Option<OrderNews>> {
+    fn snapshot(&mut self, app: &App) -> io::Result<Option<NextOrderMessage>> {
         let (owner, state) = (self.owner, app.state());
         let (seq, next) = (state.place.outbound.0, Some(state.history.end(LogKey::OrderUpdates(owner))));
         let history: Value = history_of(&state).into();
@@ -117,7 +117,13 @@ impl OrderCursor {
         let last = log.range(log.end().saturating_sub(SNAPSHOT_FILLS).max(log.begin()), SNAPSHOT_FILLS)?;
         *self = Self { owner, seen: Some(seq), next, is_snapshot_due: false };
         let executions = app.show(&last, Fill::of_record);
-        Ok(Some(OrderNews::Snapshot(OrderSnapshot { seq, history, scope: self.scope(), orders, executions })))
+        Ok(Some(NextOrderMessage::Snapshot(OrderSnapshot {
+            seq,
+            history,
+            scope: self.scope(),
+            orders,
+            executions,
+        })))
     }
 }
 

@@ -2,7 +2,7 @@
 //! task on the read thread, so subscribers cannot delay orders however many there are.
 
 use super::channel::Channel;
-use super::orders::{OrderCursor, OrderNews};
+use super::orders::{NextOrderMessage, OrderCursor};
 use super::outlet::{Disconnected, Outlet};
 use super::postings::{self, PostingUpdate};
 use super::{Channels, Topic};
@@ -208,7 +208,7 @@ impl Subscriber {
     /// Ends the subscriptions whose key was revoked or has expired.
     async fn end_invalid_subscriptions(&mut self, app: &App) -> Result<(), Disconnected> {
         let invalid =
-            |(at, subscription): (_, &Subscription)| Some((at, subscription.trader?.renewed(app).err()?));
+            |(at, subscription): (_, &Subscription)| Some((at, subscription.trader?.revalidated(app).err()?));
         while let Some((at, problem)) = self.subscriptions.iter().enumerate().find_map(invalid) {
             self.subscriptions.remove(at).channel.unsubscribe(&self.wakeup);
             self.outlet.send_error(&problem).await?;
@@ -222,12 +222,12 @@ impl Subscriber {
         &self,
         app: &App,
         at: usize,
-        news: std::io::Result<Option<OrderNews>>,
+        news: std::io::Result<Option<NextOrderMessage>>,
     ) -> Result<(), Disconnected> {
         match news {
             Ok(None) => return Ok(()),
-            Ok(Some(OrderNews::Update(text))) => self.send_private(app, at, text).await?,
-            Ok(Some(OrderNews::Snapshot(snapshot))) => {
+            Ok(Some(NextOrderMessage::Update(text))) => self.send_private(app, at, text).await?,
+            Ok(Some(NextOrderMessage::Snapshot(snapshot))) => {
                 // Charge the whole snapshot to the API key's rate limit before sending any of it. The key's
                 // other connections then wait instead of starting snapshots too, even if this client never
                 // reads.
@@ -296,7 +296,7 @@ impl Subscriber {
         }
         // Read your writes: wait until the state reflects earlier responses. If their events do not arrive,
         // the state is stale.
-        AnsweredOrders::arrived(app).await;
+        AnsweredOrders::wait_until_reflected(app).await;
         let request = match parse_request(app, text) {
             Ok(request) => check_position(app, request).await.map(|()| request),
             invalid => invalid,

@@ -171,7 +171,7 @@ impl Client {
         }
         let trader = self.trader.ok_or_else(|| Trader::missing_token("token"))?;
         trader.count(app, 1)?;
-        trader.renewed(app)?.require(Scopes::TRADE)?;
+        trader.revalidated(app)?.require(Scopes::TRADE)?;
         let Ok(permit) = self.answers.clone().try_reserve_owned() else {
             let detail = format!("one connection may have {MAX_REQUESTS} requests in progress");
             let status = axum::http::StatusCode::TOO_MANY_REQUESTS;

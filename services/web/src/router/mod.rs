@@ -148,11 +148,16 @@ impl OrderRouter {
     /// session has switched to the binary protocol.
     pub(crate) async fn route(&self, session: SessionId, needs_binary: bool) -> Result<Route, RequestError> {
         let session = self.trusted.filter(|_| session.is_key()).unwrap_or(session);
-        let mut routes = self.sessions.get(&session).ok_or(RequestError::Unreachable)?.clone();
+        let routes = self.sessions.get(&session).ok_or(RequestError::Unreachable)?;
         let fits = |route: &Option<Route>| {
             route.as_ref().is_some_and(|route| !needs_binary || matches!(route, Route::Binary(_)))
         };
-        let route = timeout(REQUEST_TIMEOUT, routes.wait_for(fits)).await;
+        if let Some(route) = Some(routes.borrow()).filter(|route| fits(route)).and_then(|route| route.clone())
+        {
+            return Ok(route);
+        }
+        let mut routes = routes.clone();
+        let route = Box::pin(timeout(REQUEST_TIMEOUT, routes.wait_for(fits))).await;
         route.ok().and_then(|route| route.ok()?.clone()).ok_or(RequestError::Unreachable)
     }
 
@@ -165,20 +170,27 @@ impl OrderRouter {
         &self,
         session: SessionId,
         owner: SessionId,
-        request: ExchangeRequest,
+        request: &ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
-        let session_handle = match self.route(session, owner != session || session.is_key()).await? {
-            Route::Fix(handle) => handle,
-            Route::Binary(client) => {
-                return binary::request(&client, owner, &self.pending, &request).await;
-            }
-        };
+        match self.route(session, owner != session || session.is_key()).await? {
+            // Box the rare case, or its state would enlarge the future of every order.
+            Route::Fix(handle) => Box::pin(self.request_over_fix(session, handle, request)).await,
+            Route::Binary(client) => binary::request(&client, owner, &self.pending, request).await,
+        }
+    }
+
+    async fn request_over_fix(
+        &self,
+        session: SessionId,
+        session_handle: FixHandle,
+        request: &ExchangeRequest,
+    ) -> Result<RequestOutcome, RequestError> {
         let until = Instant::now() + REQUEST_TIMEOUT;
         let mut was_sent = false;
         loop {
             let mut pending_request =
                 self.pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-            let submitted = session_handle.submit(vec![request], until).await;
+            let submitted = session_handle.submit(vec![*request], until).await;
             // If an earlier attempt was sent, it may have been executed. When a resend then fails, report an
             // unknown outcome instead of telling the client that nothing was done.
             submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;

@@ -54,7 +54,7 @@ const OUTBOX_LIMITS: (usize, usize) = (4 << 10, 16);
 const EVENT_COMES_WITHIN: Duration = Duration::from_millis(300);
 /// The BusinessRejectReason (380) for a temporary condition. For orders, the equivalent is OrdRejReason (103)
 /// = 0 with a text.
-const NOT_NOW: &[u8] = b"4";
+const TEMPORARY_REJECT_REASON: &[u8] = b"4";
 
 /// How a gateway with TLS is authenticated.
 #[derive(Clone)]
@@ -376,7 +376,7 @@ impl FixClient {
             // A rejected status request says nothing about the order.
             && get(tags::REF_MSG_TYPE) != msg_type::ORDER_STATUS_REQUEST.as_bytes()
         {
-            let retryable = matches!(get(tags::BUSINESS_REJECT_REASON), NOT_NOW | b"0");
+            let retryable = matches!(get(tags::BUSINESS_REJECT_REASON), TEMPORARY_REJECT_REASON | b"0");
             self.gateway_rejected(get(tags::BUSINESS_REJECT_REF_ID), reason(), retryable, EVENT_COMES_WITHIN);
         }
     }

@@ -88,7 +88,7 @@ pub(crate) struct Accounts {
     /// Each owner's account indices, in opening order.
     owned: BTreeMap<ParticipantId, Vec<u32>>,
     /// Balances in currencies other than an account's first.
-    further: BTreeMap<(AccountId, CurrencyId), Balance>,
+    other_currencies: BTreeMap<(AccountId, CurrencyId), Balance>,
     /// The reserved amounts. Zero entries are removed.
     withheld: BTreeMap<(AccountId, CurrencyId), Money>,
     /// The status of each configured account for which an operator has changed it.
@@ -140,7 +140,7 @@ impl Persist for Accounts {
         (self.seed, self.first).save(to);
         self.len().save(to);
         self.chunks.iter().flatten().for_each(|account| account.save(to));
-        self.further.save(to);
+        self.other_currencies.save(to);
         self.withheld.save(to);
         self.trading.save(to);
         self.checkpoints.save(to);
@@ -152,7 +152,7 @@ impl Persist for Accounts {
         for _ in 0..from.count()? {
             all.push(from.read()?);
         }
-        all.further = from.read()?;
+        all.other_currencies = from.read()?;
         all.withheld = from.read()?;
         all.trading = from.read()?;
         all.checkpoints = from.read()?;
@@ -164,14 +164,14 @@ impl Accounts {
     /// Saves the fields that the oldest checkpoint format lacks.
     pub(crate) fn save_additions(&self, to: &mut Vec<u8>) {
         let balances = self.chunks.iter().flatten().map(|account| &account.balance);
-        balances.chain(self.further.values()).for_each(|balance| { balance.credits }.save(to));
+        balances.chain(self.other_currencies.values()).for_each(|balance| { balance.credits }.save(to));
         self.bounds.save(to);
         self.metadata.save(to);
     }
 
     pub(crate) fn restore_additions(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         let balances = self.chunks.iter_mut().flatten().map(|account| &mut account.balance);
-        for balance in balances.chain(self.further.values_mut()) {
+        for balance in balances.chain(self.other_currencies.values_mut()) {
             balance.credits = from.read()?;
         }
         (self.bounds, self.metadata) = from.read()?;
@@ -397,11 +397,12 @@ impl Accounts {
     /// The sum of all available and reserved balances, by currency. This scans every account.
     pub(crate) fn totals(&self) -> BTreeMap<CurrencyId, i128> {
         let first = self.chunks.iter().flatten().map(|account| (account.currency, account.balance.available));
-        let further = self.further.iter().map(|((_, currency), balance)| (*currency, balance.available));
+        let other_currencies =
+            self.other_currencies.iter().map(|((_, currency), balance)| (*currency, balance.available));
         let withheld = self.withheld.iter().map(|((_, currency), withheld)| (*currency, *withheld));
         let mut totals = BTreeMap::new();
         first
-            .chain(further)
+            .chain(other_currencies)
             .chain(withheld)
             .for_each(|(currency, money)| *totals.entry(currency).or_default() += money.0);
         totals
@@ -424,7 +425,7 @@ impl Accounts {
             account.currency = currency;
         }
         if { account.currency } != currency {
-            return Some(self.further.entry((id, currency)).or_default());
+            return Some(self.other_currencies.entry((id, currency)).or_default());
         }
         // Look the account up again: returning the first borrow would extend it over the branch above.
         self.account_mut(id).map(|account| &mut account.balance)
@@ -438,8 +439,8 @@ impl Accounts {
     fn all_balances(&self, id: AccountId) -> impl Iterator<Item = (CurrencyId, Balance)> {
         let first = self.account(id).map(|account| (account.currency, account.balance));
         let first = first.filter(|(currency, _)| *currency != CurrencyId(0));
-        let further = self.further.range((id, CurrencyId(0))..=(id, CurrencyId(u16::MAX)));
-        first.into_iter().chain(further.map(|((_, currency), balance)| (*currency, *balance)))
+        let other_currencies = self.other_currencies.range((id, CurrencyId(0))..=(id, CurrencyId(u16::MAX)));
+        first.into_iter().chain(other_currencies.map(|((_, currency), balance)| (*currency, *balance)))
     }
 
     /// The balances of a client-opened account, by currency.

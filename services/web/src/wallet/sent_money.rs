@@ -97,7 +97,7 @@ impl SentMoney {
     }
 
     /// The open transfers sent after event `after`, oldest first.
-    pub(crate) fn behind(&self, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
+    pub(crate) fn sent_after(&self, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
         self.open.range(Outbound(after.0.saturating_add(1))..).map(|(_, transfer)| transfer)
     }
 

@@ -27,7 +27,7 @@ const ENTRY_LEN: u64 = 16;
 const BLOCK: u64 = 256;
 /// The number of interpolation search steps before falling back to bisection. Only a very frequently used
 /// reference skews the hashes enough to need that.
-const GUESSES: usize = 4;
+const INTERPOLATION_STEPS: usize = 4;
 
 /// The kind of key in an index entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -378,7 +378,8 @@ impl Run {
             }
             let share =
                 u128::from(from.0 - low.1) * u128::from(high.0 - low.0) / (u128::from(high.1 - low.1) + 1);
-            let block = if step < GUESSES { low.0 + share as u64 } else { low.0.midpoint(high.0) };
+            let block =
+                if step < INTERPOLATION_STEPS { low.0 + share as u64 } else { low.0.midpoint(high.0) };
             match &read(block)?[..] {
                 [.., last] if *last < from => low = (block + 1, last.0),
                 [first, ..] if *first >= from && block > low.0 => high = (block, first.0),

@@ -1,10 +1,11 @@
-//! Packs frames into datagrams, and datagrams into batches that take one system call to send.
+//! Puts frames into datagrams, and datagrams into batches that take one system call to send.
 //!
 //! Batches use UDP generic segmentation offload (GSO), which requires all datagrams but the last to have the
 //! same length. A frame that does not fit in one datagram is fragmented.
 
 use crate::mold::{
-    BLOCK_HEADER_LEN, FRAGMENT_FLAG, FRAGMENT_HEADER_LEN, HEADER_LEN, MAX_COUNT, MAX_UDP_PAYLOAD, header,
+    BLOCK_HEADER_LEN, FRAGMENT_FLAG, FRAGMENT_HEADER_LEN, HEADER_LEN, MAX_COUNT, MAX_UDP_PAYLOAD,
+    PACKED_MARK, header,
 };
 use crate::session::SESSION_LEN;
 use std::hash::{Hash, Hasher};
@@ -28,6 +29,10 @@ const _: () = assert!(MIN_MAX_DATAGRAM <= DEFAULT_MAX_DATAGRAM && DEFAULT_MAX_DA
 
 /// Padding may take up at most `1 / MAX_PADDING_SHARE` of a datagram.
 const MAX_PADDING_SHARE: usize = 4;
+
+/// Fewer frames than this are not packed. They take one short datagram either way, so packing would only delay
+/// a lone order.
+const MIN_PACKED_FRAMES: u64 = 4;
 
 /// Where the bytes of a fragment begin in its datagram.
 const FRAGMENT_AT: usize = HEADER_LEN + BLOCK_HEADER_LEN + FRAGMENT_HEADER_LEN;
@@ -71,6 +76,8 @@ pub(crate) struct BatchLimits {
     /// Whether to zero-pad a nearly full datagram when another follows. GSO needs equal lengths and frames
     /// vary in size, so without padding a batch ends after about two datagrams.
     pub(crate) pads: bool,
+    /// Whether frames may be sent in their [packed form](packing). Such datagrams are always padded.
+    pub(crate) packs: bool,
 }
 
 impl BatchLimits {
@@ -81,7 +88,17 @@ impl BatchLimits {
             (MIN_MAX_DATAGRAM..=MAX_BATCH_BYTES).contains(&max_datagram),
             "max_datagram is {max_datagram}; it must be {MIN_MAX_DATAGRAM} to {MAX_BATCH_BYTES} bytes"
         );
-        Self { max_datagram, max_segments: max_segments.clamp(1, MAX_BATCH_SEGMENTS), pads: false }
+        Self {
+            max_datagram,
+            max_segments: max_segments.clamp(1, MAX_BATCH_SEGMENTS),
+            pads: false,
+            packs: false,
+        }
+    }
+
+    /// Whether a datagram of this length is padded if another one follows.
+    fn is_nearly_full(&self, len: usize) -> bool {
+        self.max_segments > 1 && len >= self.max_datagram - self.max_datagram / MAX_PADDING_SHARE
     }
 }
 
@@ -90,7 +107,7 @@ impl BatchLimits {
 pub(crate) struct DatagramBatch {
     bytes: Vec<u8>,
     segment: usize,
-    /// The sequence number of a partly packed fragmented frame, and the byte offset at which to resume.
+    /// The sequence number of a partly sent fragmented frame, and the byte offset at which to resume.
     begun: Option<(u64, usize)>,
     /// Whether the batch has yet to be sent, or sent again.
     pub(crate) pending: bool,
@@ -99,14 +116,16 @@ pub(crate) struct DatagramBatch {
 /// Result of [`DatagramBatch::fill`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FillResult {
-    /// Number of the first frame that is not packed completely.
+    /// Number of the first frame that is not completely in the batch.
     pub(crate) next: u64,
     pub(crate) datagrams: usize,
 }
 
 impl DatagramBatch {
     pub(crate) fn new() -> Self {
-        Self { bytes: Vec::with_capacity(MAX_BATCH_BYTES), segment: 0, begun: None, pending: false }
+        // Packing needs room for a frame before it is known whether the frame fits.
+        let bytes = Vec::with_capacity(MAX_BATCH_BYTES + 2 * wire::MAX_MESSAGE_LEN);
+        Self { bytes, segment: 0, begun: None, pending: false }
     }
 
     pub(crate) fn transmit(&self, to: Destination) -> Transmit<'_> {
@@ -125,6 +144,13 @@ impl DatagramBatch {
     ) -> FillResult {
         self.bytes.clear();
         self.segment = 0;
+        if limits.packs && until - from >= MIN_PACKED_FRAMES {
+            let filled = self.fill_packed(session, from, until, limits, &lookup);
+            // A frame that needs several datagrams even when packed is fragmented as it is.
+            if filled.datagrams > 0 {
+                return filled;
+            }
+        }
         let mut filled = FillResult { next: from, datagrams: 0 };
         while filled.datagrams < limits.max_segments {
             let (count, mut len) = frames_that_fit(filled.next, until, limits.max_datagram, &lookup);
@@ -138,11 +164,7 @@ impl DatagramBatch {
             let offset = if long.is_some_and(|frame| offset < frame.len()) { offset } else { 0 };
             if let Some(frame) = long {
                 len = limits.max_datagram.min(FRAGMENT_AT + frame.len() - offset);
-            } else if limits.pads
-                && limits.max_segments > 1
-                && filled.next + u64::from(count) < until
-                && len >= limits.max_datagram - limits.max_datagram / MAX_PADDING_SHARE
-            {
+            } else if limits.pads && filled.next + u64::from(count) < until && limits.is_nearly_full(len) {
                 len = limits.max_datagram;
             }
             let datagram_end = self.bytes.len() + len;
@@ -181,7 +203,59 @@ impl DatagramBatch {
         filled
     }
 
-    /// Discards fragmentation progress, so that the next frame is packed from its first byte.
+    /// Like [`DatagramBatch::fill`], but packs the frames, and stops at the first that needs fragments.
+    fn fill_packed<'f>(
+        &mut self,
+        session: &[u8; SESSION_LEN],
+        from: u64,
+        until: u64,
+        limits: BatchLimits,
+        lookup: &impl Fn(u64) -> Option<&'f [u8]>,
+    ) -> FillResult {
+        let mut filled = FillResult { next: from, datagrams: 0 };
+        while filled.datagrams < limits.max_segments
+            && self.bytes.len() + limits.max_datagram <= MAX_BATCH_BYTES
+        {
+            let start = self.bytes.len();
+            self.bytes.extend_from_slice(&[0; HEADER_LEN]);
+            self.bytes.extend_from_slice(&PACKED_MARK);
+            let count = self.add_packed((filled.next..until).map_while(lookup), start + limits.max_datagram);
+            if count == 0 {
+                self.bytes.truncate(start);
+                break;
+            }
+            self.bytes[start..][..HEADER_LEN].copy_from_slice(&header(session, filled.next, count));
+            filled = FillResult { next: filled.next + u64::from(count), datagrams: filled.datagrams + 1 };
+            if filled.next == until || !limits.is_nearly_full(self.bytes.len() - start) {
+                break;
+            }
+            self.bytes.resize(start + limits.max_datagram, 0);
+        }
+        self.segment = self.bytes.len().min(limits.max_datagram);
+        filled
+    }
+
+    /// Appends a block for each of `frames` that ends by the offset `end`, and returns their count. Receivers
+    /// unpack the datagram into an ordinary one, so that must not be too long either.
+    fn add_packed<'f>(&mut self, frames: impl Iterator<Item = &'f [u8]>, end: usize) -> u16 {
+        let (mut count, mut unpacked_len) = (0, HEADER_LEN);
+        for frame in frames {
+            let block = self.bytes.len();
+            self.bytes.extend_from_slice(&[0; BLOCK_HEADER_LEN]);
+            packing::pack(frame, &mut self.bytes);
+            unpacked_len += BLOCK_HEADER_LEN + frame.len();
+            if self.bytes.len() > end || unpacked_len > MAX_BATCH_BYTES {
+                self.bytes.truncate(block);
+                break;
+            }
+            let len = (self.bytes.len() - block - BLOCK_HEADER_LEN) as u16;
+            self.bytes[block..][..BLOCK_HEADER_LEN].copy_from_slice(&len.to_be_bytes());
+            count += 1;
+        }
+        count
+    }
+
+    /// Discards fragmentation progress, so that the next frame is sent from its first byte.
     pub(crate) fn clear_fragments(&mut self) {
         self.begun = None;
     }
@@ -278,16 +352,52 @@ mod tests {
         }
     }
 
+    proptest! {
+        #[test]
+        fn packed_datagrams_deliver_every_frame_once(
+            shapes in prop::collection::vec((prop_oneof![9 => 16..400_usize, 1 => 16..=8_192_usize], 1..9_usize), 1..300),
+            max_datagram in prop_oneof![MIN_MAX_DATAGRAM..3000_usize, Just(MAX_BATCH_BYTES)],
+            max_segments in 1..70_usize,
+        ) {
+            // Each frame has a length, and a distance between its nonzero bytes.
+            let frames: Vec<Vec<u8>> = shapes.iter().map(|(len, distance)| {
+                let mut frame: Vec<u8> = (0..*len).map(|at| u8::from(at % distance == 0)).collect();
+                frame[4..6].copy_from_slice(&(*len as u16).to_le_bytes());
+                frame
+            }).collect();
+            let session = crate::Session::new(*b"DEM", crate::StreamKind::Events, 1).unwrap();
+            let mut receiver = crate::Receiver::new(session, 1, crate::GapConfig::default());
+            let limits = BatchLimits { pads: true, packs: true, ..BatchLimits::new(max_datagram, max_segments) };
+            let (mut batch, mut next, mut delivered) = (DatagramBatch::new(), 1, Vec::new());
+            while next <= frames.len() as u64 {
+                let lookup = |number: u64| frames.get(number as usize - 1).map(Vec::as_slice);
+                let filled = batch.fill(&session.to_bytes(), next, frames.len() as u64 + 1, limits, lookup);
+                let transmit = batch.transmit(Destination::Group);
+                prop_assert!(transmit.bytes.len() <= MAX_BATCH_BYTES && transmit.segment_len <= max_datagram);
+                prop_assert!((1..=max_segments).contains(&filled.datagrams));
+                prop_assert_eq!(transmit.datagrams().count(), filled.datagrams);
+                for datagram in transmit.datagrams() {
+                    receiver.handle_datagram(wire::Nanos(0), datagram, &mut |_, frame| {
+                        delivered.push(frame.to_vec());
+                        crate::Delivery::Accepted
+                    });
+                }
+                next = filled.next;
+            }
+            prop_assert_eq!((delivered, receiver.stats().malformed), (frames, 0));
+        }
+    }
+
     #[test]
     fn frames_of_different_lengths_share_one_batch_if_datagrams_are_padded() {
         let bytes = [7; MAX_FRAME_LEN];
-        let packed = |pads| {
+        let sent = |pads| {
             let limits = BatchLimits { pads, ..BatchLimits::new(DEFAULT_MAX_DATAGRAM, MAX_BATCH_SEGMENTS) };
             let lookup = |number: u64| Some(&bytes[..200 + (number * number % 7 * 8) as usize]);
             DatagramBatch::new().fill(b"DEMS000001", 1, 201, limits, lookup).next - 1
         };
-        assert!(packed(false) < 20);
-        assert_eq!(packed(true), 200);
+        assert!(sent(false) < 20);
+        assert_eq!(sent(true), 200);
     }
 
     #[test]

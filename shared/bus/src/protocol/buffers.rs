@@ -1,8 +1,9 @@
 //! Preallocated frame storage for the publisher's retransmission ring and the receiver's reorder window.
 //!
 //! Fixed-size slots give constant-time lookup by sequence number, without allocating. Only frames longer than
-//! `MAX_FRAME_LEN` ("long" frames) need a separate buffer.
+//! `MAX_FRAME_LEN` ("long" frames) are stored elsewhere.
 
+use super::long_frames::LongFrames;
 use super::overflow::Overflow;
 use memory::{Unforked, prefetch, with_huge_pages};
 use std::fmt;
@@ -65,11 +66,11 @@ impl FrameRing {
         self.slots.put(number, frame);
         self.next_number += 1;
         while frame.len() > MAX_FRAME_LEN
-            && self.slots.long_bytes > self.max_long_bytes
+            && self.slots.long.bytes() > self.max_long_bytes
             && self.oldest < number
         {
             self.pass_oldest();
-            self.slots.free(self.oldest - 1);
+            self.slots.clear(self.oldest - 1);
         }
         number
     }
@@ -146,7 +147,7 @@ impl FrameRing {
     pub fn restart_at(&mut self, next: u64) {
         assert!(next > 0, "frames are numbered from 1");
         if next >= self.oldest && next <= self.next_number {
-            (next..self.next_number).for_each(|number| self.slots.free(number));
+            (next..self.next_number).for_each(|number| self.slots.clear(number));
         } else {
             self.slots.clear_all();
             self.overflow.close();
@@ -159,9 +160,6 @@ impl FrameRing {
 
 const _: () = assert!(MAX_MESSAGE_LEN <= u16::MAX as usize);
 
-/// The largest long-frame buffer that a slot keeps for reuse. Without this cap, occasional very long frames
-/// would eventually leave a large buffer in every slot.
-const KEPT_LONG_LEN: usize = 2 * MAX_FRAME_LEN;
 /// The prefetch distance, in slots.
 const PREFETCHED_SLOTS: usize = 2;
 
@@ -172,10 +170,8 @@ pub(crate) struct FrameSlots {
     lens: Box<[u16]>,
     /// `MAX_FRAME_LEN` bytes per slot.
     bytes: Unforked<u8>,
-    /// Per-slot buffers for frames longer than `MAX_FRAME_LEN`. Empty until the first such frame.
-    long: Vec<Vec<u8>>,
-    /// The total capacity of the buffers in `long`.
-    long_bytes: usize,
+    /// The frames that are longer than `MAX_FRAME_LEN`.
+    long: LongFrames,
     /// The sequence number that maps to slot 0.
     origin: u64,
 }
@@ -198,8 +194,7 @@ impl FrameSlots {
         Self {
             lens: vec![0; bytes.len() / MAX_FRAME_LEN].into_boxed_slice(),
             bytes: Unforked::new(bytes),
-            long: Vec::new(),
-            long_bytes: 0,
+            long: LongFrames::default(),
             origin: 0,
         }
     }
@@ -220,12 +215,9 @@ impl FrameSlots {
     pub(crate) fn put(&mut self, number: u64, frame: &[u8]) {
         assert_frame(number, frame);
         let slot = self.slot(number);
-        let replaced = std::mem::replace(&mut self.lens[slot], frame.len() as u16);
+        self.set_len(slot, frame.len() as u16);
         if frame.len() > MAX_FRAME_LEN {
-            return self.put_long(slot, frame);
-        }
-        if usize::from(replaced) > MAX_FRAME_LEN {
-            self.free_long(slot, KEPT_LONG_LEN);
+            return self.long.insert(slot, frame);
         }
         self.bytes[slot * MAX_FRAME_LEN..][..frame.len()].copy_from_slice(frame);
         // Prefetch an upcoming slot: the ring is larger than the CPU caches, and the hardware prefetcher
@@ -233,29 +225,13 @@ impl FrameSlots {
         prefetch(self.bytes.as_chunks::<MAX_FRAME_LEN>().0, slot + PREFETCHED_SLOTS);
     }
 
-    #[inline(never)]
-    fn put_long(&mut self, slot: usize, frame: &[u8]) {
-        self.long.resize(self.lens.len(), Vec::new());
-        let long = &mut self.long[slot];
-        self.long_bytes -= long.capacity();
-        long.clear();
-        long.reserve_exact(frame.len());
-        long.extend_from_slice(frame);
-        self.long_bytes += long.capacity();
-    }
-
-    /// Frees the slot's long-frame buffer if its capacity exceeds `kept`.
-    #[cold]
-    fn free_long(&mut self, slot: usize, kept: usize) {
-        if let Some(long) = self.long.get_mut(slot).filter(|long| long.capacity() > kept) {
-            self.long_bytes -= std::mem::take(long).capacity();
+    /// Removes the frame in a slot, and sets the length of the next one.
+    #[inline]
+    fn set_len(&mut self, slot: usize, len: u16) {
+        let replaced = usize::from(std::mem::replace(&mut self.lens[slot], len));
+        if replaced > MAX_FRAME_LEN {
+            self.long.remove(slot, replaced);
         }
-    }
-
-    /// Empties a frame's slot and frees its long-frame buffer.
-    fn free(&mut self, number: u64) {
-        self.clear(number);
-        self.free_long(self.slot(number), 0);
     }
 
     #[inline]
@@ -267,7 +243,7 @@ impl FrameSlots {
     fn frame(&self, slot: usize) -> &[u8] {
         match usize::from(self.lens[slot]) {
             len @ ..=MAX_FRAME_LEN => &self.bytes[slot * MAX_FRAME_LEN..][..len],
-            _ => &self.long[slot],
+            len => self.long.get(slot, len),
         }
     }
 
@@ -275,7 +251,7 @@ impl FrameSlots {
         let slot = self.slot(number);
         match usize::from(self.lens[slot]) {
             len @ ..=MAX_FRAME_LEN => &mut self.bytes[slot * MAX_FRAME_LEN..][..len],
-            _ => &mut self.long[slot],
+            len => self.long.get_mut(slot, len),
         }
     }
 
@@ -284,15 +260,12 @@ impl FrameSlots {
     }
 
     pub(crate) fn clear(&mut self, number: u64) {
-        let slot = self.slot(number);
-        if usize::from(std::mem::take(&mut self.lens[slot])) > MAX_FRAME_LEN {
-            self.free_long(slot, KEPT_LONG_LEN);
-        }
+        self.set_len(self.slot(number), 0);
     }
 
     pub(crate) fn clear_all(&mut self) {
         self.lens.fill(0);
-        (self.long, self.long_bytes) = (Vec::new(), 0);
+        self.long = LongFrames::default();
     }
 
     #[inline]
@@ -425,7 +398,7 @@ mod tests {
             for _ in 0..100 {
                 let number = ring.next_number();
                 ring.push(&vec![number as u8; if number.is_multiple_of(2) { 10 } else { 3_000 }]);
-                assert!(ring.slots.long.iter().map(Vec::capacity).sum::<usize>() <= 10_000);
+                assert!(ring.slots.long.bytes() <= 10_000);
                 assert!(
                     (ring.oldest()..=number).all(|held| ring.get(held).is_some_and(|it| it[0] == held as u8))
                 );

@@ -8,6 +8,7 @@ pub(crate) mod directory;
 pub(crate) mod fragments;
 pub(crate) mod frame_batch;
 pub mod gap;
+mod long_frames;
 pub mod mold;
 mod overflow;
 pub mod publisher;

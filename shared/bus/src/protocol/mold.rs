@@ -11,13 +11,16 @@
 //! A message count of 0 marks a heartbeat, and 0xFFFF the end of the session. Both carry the next sequence
 //! number.
 //!
-//! Lockstep extends the format in two ways:
+//! Lockstep extends the format in three ways:
 //!
 //! - Padding: zeros may follow the last block, because the kernel can send many datagrams in one call (GSO)
 //!   only if their lengths are equal.
 //! - Fragmentation: a message too long for a datagram is sent as one packet per fragment. Each packet has the
 //!   message's sequence number and a single block whose length has the top bit set. The block starts with the
 //!   message's length and the fragment's offset, each a u16.
+//! - Packing: if the two bytes `7F FF` precede the first block, the blocks hold messages in their
+//!   [packed form](packing). [`Verdict::unpacked`](crate::Verdict::unpacked) turns such a packet into an
+//!   ordinary one.
 
 use crate::session::SESSION_LEN;
 use wire::MAX_MESSAGE_LEN;
@@ -28,6 +31,8 @@ pub const HEADER_LEN: usize = 20;
 pub const BLOCK_HEADER_LEN: usize = 2;
 /// Set in the length of a block that is a fragment.
 pub(crate) const FRAGMENT_FLAG: u16 = 0x8000;
+/// Precedes the blocks of a packet whose messages are packed. No block has this length.
+pub(crate) const PACKED_MARK: [u8; BLOCK_HEADER_LEN] = [0x7F, 0xFF];
 /// Length of the header of a fragment within its block, in bytes.
 pub(crate) const FRAGMENT_HEADER_LEN: usize = 4;
 /// The largest payload of a UDP datagram over IPv4, in bytes.
@@ -168,14 +173,35 @@ pub(crate) fn peek(datagram: &[u8]) -> Option<(&[u8; SESSION_LEN], u64, u16)> {
     Header::parse(datagram).ok().map(|header| (header.session, header.sequence, header.count))
 }
 
-/// Returns the datagram's bytes from the start of its first message, without validating them. Returns `None`
-/// for a heartbeat or a continuation fragment.
-pub(crate) fn first_message(datagram: &[u8]) -> Option<&[u8]> {
-    let body = datagram.get(HEADER_LEN..)?;
-    match Fragment::parse(body).filter(|_| u16::from(body[0]) << 8 & FRAGMENT_FLAG != 0) {
+/// Returns the first bytes of the datagram's first message, without validating them. Returns `None` for a
+/// heartbeat or a continuation fragment.
+pub(crate) fn head_of_first_message(datagram: &[u8]) -> Option<[u8; packing::HEAD_LEN]> {
+    let body = packed_blocks(datagram).or_else(|| datagram.get(HEADER_LEN..))?;
+    let message = match Fragment::parse(body).filter(|_| u16::from(body[0]) << 8 & FRAGMENT_FLAG != 0) {
         Some(fragment) => (fragment.offset == 0).then_some(fragment.bytes),
-        None => body.get(BLOCK_HEADER_LEN..),
+        None => Blocks::of(body).next(),
+    };
+    message.map(packing::head)
+}
+
+/// The bytes after the mark of a packet whose messages are packed, or `None` for any other datagram.
+#[inline]
+pub(crate) fn packed_blocks(datagram: &[u8]) -> Option<&[u8]> {
+    datagram.get(HEADER_LEN..)?.strip_prefix(&PACKED_MARK)
+}
+
+/// Writes the ordinary form of a packet whose messages are packed. Returns `None` if it is malformed.
+pub(crate) fn unpack(datagram: &[u8], to: &mut Vec<u8>) -> Option<()> {
+    let (count, mut blocks) = (peek(datagram)?.2, Blocks::of(packed_blocks(datagram)?));
+    to.extend_from_slice(&datagram[..HEADER_LEN]);
+    for _ in 0..count {
+        let start = to.len() + BLOCK_HEADER_LEN;
+        to.extend_from_slice(&[0; BLOCK_HEADER_LEN]);
+        packing::unpack(blocks.next()?, to).ok().filter(|()| to.len() <= MAX_UDP_PAYLOAD)?;
+        let len = u16::try_from(to.len() - start).ok()?;
+        to[start - BLOCK_HEADER_LEN..start].copy_from_slice(&len.to_be_bytes());
     }
+    Some(())
 }
 
 /// A part of a message that does not fit a datagram.

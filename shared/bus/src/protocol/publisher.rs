@@ -1,5 +1,5 @@
 //! The sans-I/O MoldUDP64 publisher. It numbers frames, retains the newest in a ring for retransmission, and
-//! packs them into datagrams.
+//! fills datagrams with them.
 //!
 //! The publisher never waits for receivers, so a slow one cannot stall the stream. Live frames take priority
 //! over retransmissions. When idle, it sends heartbeats with the next sequence number, so that receivers
@@ -340,6 +340,12 @@ impl Publisher {
         self.limits.pads = pads;
     }
 
+    /// Sets whether live frames, which must then be valid messages, may be sent in their
+    /// [packed form](packing). Earlier releases cannot read that.
+    pub fn set_packing(&mut self, packs: bool) {
+        self.limits.packs = packs;
+    }
+
     /// The MoldUDP64 session name in its wire encoding.
     #[must_use]
     pub const fn session(&self) -> &[u8; SESSION_LEN] {
@@ -369,7 +375,7 @@ impl Publisher {
         PublisherStats { repair: self.repairs.stats(), ..self.stats }
     }
 
-    /// Packs the next live frames or a heartbeat. Returns whether there was anything to send.
+    /// Fills the batch with the next live frames or a heartbeat. Returns whether there was anything to send.
     fn fill_live(&mut self) -> bool {
         if self.sent < self.ring.oldest() {
             self.stats.overrun += self.ring.oldest() - self.sent;

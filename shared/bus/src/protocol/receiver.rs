@@ -53,6 +53,7 @@ pub struct Receiver {
     /// The sender's next sequence number, according to the most recent packet.
     announced_next: Option<u64>,
     is_damaged: Option<fn(&[u8]) -> bool>,
+    has_received_packed: bool,
     stats: ReceiverStats,
 }
 
@@ -67,6 +68,7 @@ impl Receiver {
             last_received: None,
             announced_next: None,
             is_damaged: None,
+            has_received_packed: false,
             stats: ReceiverStats::default(),
         }
     }
@@ -112,6 +114,9 @@ impl Receiver {
             }
             _ => {}
         }
+        let is_packed = mold::packed_blocks(bytes).is_some();
+        // A packet that cannot be unpacked is rejected below, like one without a header.
+        let bytes = verdict.unpacked(bytes).unwrap_or_default();
         let is_damaged = self.is_damaged;
         let is_unusable = || {
             Packet::parse(bytes)
@@ -126,6 +131,7 @@ impl Receiver {
             self.stats.malformed += 1;
             return DatagramKind::Malformed;
         };
+        self.has_received_packed |= is_packed;
         let count = match packet.kind() {
             PacketKind::Blocks(count) => u64::from(count),
             PacketKind::Fragment => 1,
@@ -233,6 +239,12 @@ impl Receiver {
         self.announced_next
     }
 
+    /// Whether any session has had a valid packet with packed messages.
+    #[must_use]
+    pub const fn has_received_packed(&self) -> bool {
+        self.has_received_packed
+    }
+
     /// The MoldUDP64 session name in its wire encoding.
     #[must_use]
     pub const fn session(&self) -> &[u8; SESSION_LEN] {
@@ -291,6 +303,22 @@ mod tests {
         assert_eq!((delivered.as_slice(), r.stats().malformed), (&[][..], 1));
         let (request, _) = r.poll_request(Nanos::SECOND).unwrap();
         assert_eq!(RequestPacket::parse(&request).unwrap().first, 1);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_bytes_after_the_mark_of_packed_messages_are_rejected(
+            count in 0..4_u16,
+            blocks in proptest::collection::vec(proptest::sample::select(&[0, 0, 1, 24, 40, 0x82, 0xFF][..]), 0..200),
+        ) {
+            let mut r = Receiver::new(session(1), 1, GapConfig::default());
+            r.set_damage_check(wire::prelude::is_damaged);
+            let bytes = [&header(&session(1).to_bytes(), 1, count)[..], &mold::PACKED_MARK, &blocks].concat();
+            r.handle_datagram(Nanos(0), &bytes, &mut |_, frame| {
+                assert!(wire::prelude::check(frame).is_err(), "no checksum is right by chance");
+                Delivery::Accepted
+            });
+        }
     }
 
     #[test]

@@ -147,7 +147,7 @@ impl RepairResponder {
         self.limits = BatchLimits::new(self.limits.max_datagram, max_segments);
     }
 
-    /// Packs the next batch of the first request that still has frames.
+    /// Fills the next batch of the first request that still has frames.
     fn fill<'f>(&mut self, lookup: impl Fn(u64) -> Option<&'f [u8]>) -> bool {
         while self.budget > 0
             && let Some(answer) = self.queue.front_mut()

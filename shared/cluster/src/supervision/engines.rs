@@ -29,7 +29,7 @@ impl Supervisor {
         let available =
             |node: NodeId| self.available_process(now, node).filter(|token| failed != Some((node, *token)));
         let present = self.roster.engines.iter().filter_map(|node| Some((*node, available(*node)?)));
-        let rank = |node: NodeId| (self.preference(now, node), !self.is_with_leading_sequencer(node));
+        let rank = |node: NodeId| (self.candidate_rank(now, node), !self.is_with_leading_sequencer(node));
         let (engine, token) = present.min_by_key(|(node, _)| rank(*node))?;
         let (successor, snapshot_writer) = self.standbys(now, engine, None);
         let after = self.control.hot_engine().map_or(Term(0), |hot| hot.term);
@@ -155,9 +155,9 @@ impl Supervisor {
                 Some(ChangeReason::Stalled)
             }
             Some(_) => {
-                let own = self.preference(now, hot.engine);
+                let own = self.candidate_rank(now, hot.engine);
                 let available = |node: &&NodeId| {
-                    self.preference(now, **node) < own && self.available_process(now, **node).is_some()
+                    self.candidate_rank(now, **node) < own && self.available_process(now, **node).is_some()
                 };
                 self.roster.engines.iter().find(available).map(|_| ChangeReason::Requested)
             }

@@ -45,7 +45,7 @@ impl Supervisor {
     }
 
     /// Whether a majority of the loggers became reachable less than a failover timeout ago.
-    pub(super) fn hears_only_briefly(&self, now: Nanos) -> bool {
+    pub(super) fn is_newly_reachable(&self, now: Nanos) -> bool {
         self.hearing.is_some_and(|(hears, since)| hears && now.since(since) < self.timeouts.failover)
     }
 

@@ -15,12 +15,12 @@ use wire::{Nanos, NodeId, Seq};
 /// keeps resending it while it waits.
 const REQUEST_VALIDITY: u64 = 4;
 /// The maximum number of pending instructions. Urgent ones are admitted up to twice this limit.
-const MAX_RECEIVED: usize = 64;
+const MAX_PENDING_INSTRUCTIONS: usize = 64;
 
 /// Once the table of received instructions reaches this size, those already accepted are evicted. The
 /// supervisor periodically resends a response for each accepted instruction in the table, so this limits that
 /// traffic.
-const MAX_ANSWERED: usize = 16;
+const EVICTION_THRESHOLD: usize = 16;
 
 /// An instruction with the times of its first and last arrival.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -62,13 +62,14 @@ impl Supervisor {
                     .retain(|_, received| now.since(received.last) < Nanos(failover * REQUEST_VALIDITY));
                 // Accepted instructions are kept only to repeat their response. Evicting them is safe,
                 // because a resent instruction gets its response again.
-                if self.instructions.received.len() >= MAX_ANSWERED {
+                if self.instructions.received.len() >= EVICTION_THRESHOLD {
                     let operators = self.control.operators();
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
                 }
                 let known = self.instructions.received.get(&instruction.id);
                 let is_urgent = priority == Priority::Urgent;
-                let capacity = if is_urgent { 2 * MAX_RECEIVED } else { MAX_RECEIVED };
+                let capacity =
+                    if is_urgent { 2 * MAX_PENDING_INSTRUCTIONS } else { MAX_PENDING_INSTRUCTIONS };
                 if known.is_some() || self.instructions.received.len() < capacity {
                     let (first, committed) =
                         known.map_or((now, self.committed), |known| (known.first, known.committed));
@@ -235,7 +236,7 @@ impl Supervisor {
 
     /// Ranks a node as a candidate for leader or hot engine; lower is better. The promoted node gets 0, a
     /// drained node 2, and any other node 1.
-    pub(super) fn preference(&self, now: Nanos, node: NodeId) -> u8 {
+    pub(super) fn candidate_rank(&self, now: Nanos, node: NodeId) -> u8 {
         let operators = self.control.operators();
         match operators.promoted(self.record_time(now)) == Some(node) {
             true => 0,

@@ -68,9 +68,9 @@ impl Supervisor {
         // A leader that hears too few loggers asks to be replaced. Just after an outage of the whole network,
         // that request is about to be withdrawn.
         let other =
-            self.next_sequencer(now, Some(current)).filter(|_| leads && !self.hears_only_briefly(now));
+            self.next_sequencer(now, Some(current)).filter(|_| leads && !self.is_newly_reachable(now));
         let is_ready = |node| self.heartbeat_of(now, node).is_none_or(|heartbeat| heartbeat.ready);
-        let rank = |node| (!is_ready(node), self.preference(now, node));
+        let rank = |node| (!is_ready(node), self.candidate_rank(now, node));
         if other.is_some_and(|(node, _)| is_ready(node) && rank(node) < rank(grant.sequencer)) {
             return Some(ChangeReason::Requested);
         }
@@ -119,7 +119,7 @@ impl Supervisor {
                     heartbeat.ready,
                     is_other,
                     !self.may_hold_lost_frames(*heartbeat),
-                    Reverse(self.preference(now, *node)),
+                    Reverse(self.candidate_rank(now, *node)),
                     is_remote,
                     is_with_hot_engine,
                     heartbeat.position.seq,

@@ -8,6 +8,7 @@ use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
 use node::{Configuration, Shutdown};
+use std::cmp::Ordering;
 use std::io::Write;
 use std::time::Duration;
 use watch::monitor::ClusterMonitor;
@@ -38,6 +39,8 @@ pub struct ExecutedCommand {
     pub frame: Vec<u8>,
     /// The events that the command produced.
     pub events: Vec<Vec<u8>>,
+    /// The number of an event that precedes them.
+    after: u64,
 }
 
 impl InstructionClient {
@@ -189,11 +192,39 @@ impl InstructionClient {
             // Once the hot engine has executed the command, its latest event number is an upper bound for the
             // command's events.
             let upto = self.hot().filter(|(at, _)| *at >= seq).map(|(_, outbound)| outbound);
-            if let Some(events) = upto.and_then(|upto| self.events_of(seq, after, upto)) {
+            if let Some(events) =
+                upto.and_then(|upto| self.find_events(after, upto, |event| event.cause().seq.cmp(&seq)))
+            {
                 break events;
             }
         };
-        Ok(ExecutedCommand { frame, events })
+        Ok(ExecutedCommand { frame, events, after })
+    }
+
+    /// Waits for the result of a command whose work continues with later commands, and adds it to the command's
+    /// events. The result is the first later event that satisfies `is_result`.
+    pub fn add_later_result(
+        &mut self,
+        command: &mut ExecutedCommand,
+        is_result: impl Fn(&Event<'_>) -> bool,
+    ) -> anyhow::Result<()> {
+        let (seq, mut after) = (Frame::read(&command.frame)?.position().seq, command.after);
+        let select = |event: &Event<'_>| {
+            if event.cause().seq > seq && is_result(event) { Ordering::Equal } else { Ordering::Less }
+        };
+        loop {
+            self.receive(
+                "its result; the command is committed, and is still being carried out",
+                &mut |_| {},
+            )?;
+            let Some((_, upto)) = self.hot().filter(|(_, upto)| *upto > after) else { continue };
+            match self.find_events(after, upto, select).map(|found| found.into_iter().next()) {
+                Some(Some(result)) => break command.events.push(result),
+                Some(None) => after = upto,
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// The hot engine's last executed position and last event number.
@@ -268,10 +299,16 @@ impl InstructionClient {
         })
     }
 
-    /// Fetches the events of the command at `seq` from a logger that has all events in `(after, upto]`. The
+    /// Fetches events from a logger that has all events in `(after, upto]`. `select` says whether an event comes
+    /// before the wanted ones, is one of them, or comes after them. The
     /// console cannot rely on the live event stream, because nodes on one host may exchange it through
     /// memory.
-    fn events_of(&self, seq: Seq, after: u64, upto: u64) -> Option<Vec<Vec<u8>>> {
+    fn find_events(
+        &self,
+        after: u64,
+        upto: u64,
+        select: impl Fn(&Event<'_>) -> Ordering,
+    ) -> Option<Vec<Vec<u8>>> {
         self.monitor.configuration.event_loggers().find_map(|logger| {
             let client =
                 HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
@@ -286,11 +323,10 @@ impl InstructionClient {
                     let length = usize::from(prelude.length);
                     let event = Event::read(rest.get(..length)?).ok()?;
                     last = event.header().outbound.0;
-                    if event.cause().seq > seq {
-                        return Some(found);
-                    }
-                    if event.cause().seq == seq {
-                        found.push(rest[..length].to_vec());
+                    match select(&event) {
+                        Ordering::Less => {}
+                        Ordering::Equal => found.push(rest[..length].to_vec()),
+                        Ordering::Greater => return Some(found),
                     }
                     rest = rest.get(length.next_multiple_of(8)..).unwrap_or_default();
                 }

@@ -1,12 +1,12 @@
 //! Computes and applies the page-level patch that repairs a damaged segment.
 
 use super::Rebuilt;
-use super::salvage::{header_of, read_from_disk, records_of};
+use super::salvage::{header_of, read_from_disk, records_of, stored_records};
 use super::{DamagedRange, RecordSource, RepairError};
 use crate::disk_reader::ALIGNMENT;
 use crate::error::{JournalError, io_at};
-use crate::header::is_segment_len;
-use crate::segment::padded_len;
+use crate::header::{Form, is_segment_len};
+use crate::segment::{intact_message, message_len, messages, padded_len};
 use crate::{HEADER_LEN, Header, MIN_SEGMENT_LEN, Options, Stream, files, retention, seals};
 use std::fs::File;
 use std::io::Write as _;
@@ -41,19 +41,31 @@ pub fn plan(
     let Restored { found, header, is_closed, rebuilt: (before, records) } =
         restore(dir, options, first, number, sources)?;
 
+    let form = match header {
+        Some((_, form)) => form,
+        None => lost_form(dir, options, first, &found, &records)?,
+    };
     let mut image = vec![0; HEADER_LEN];
-    for record in records {
-        image.extend_from_slice(&record);
-        image.resize(padded_len(image.len()), 0);
+    records.iter().for_each(|message| form.add_record(message, &mut image));
+    // In the last segment, the image ends with an intact record, and more may follow on the disk. If the image
+    // had that record at another offset, the repair would cut them off. That can happen only with packing: the
+    // form may be unknown, and another logger's copy of an event may be packed to another length.
+    let is_layout_certain = is_closed || header.is_some_and(|(_, form)| form == Form::Plain);
+    if !is_layout_certain && !ends_in_place(&image, &found) {
+        return Err(RepairError::NoProof);
     }
     let fitting = (image.len() as u64).next_multiple_of(MIN_SEGMENT_LEN);
-    let lengths =
-        [header.map_or(0, |header| header.segment_len), found.len() as u64, options.segment_len, fitting];
+    let lengths = [
+        header.map_or(0, |(header, _)| header.segment_len),
+        found.len() as u64,
+        options.segment_len,
+        fitting,
+    ];
     let segment_len = lengths
         .into_iter()
         .find(|len| *len >= fitting && is_segment_len(*len))
         .ok_or(RepairError::NoProof)?;
-    image[..HEADER_LEN].copy_from_slice(&Header { stream, cluster, segment_len, before }.to_bytes());
+    image[..HEADER_LEN].copy_from_slice(&Header { stream, cluster, segment_len, before }.encode(form));
     if is_closed {
         image.resize(usize::try_from(segment_len).expect("at most 2 GiB"), 0);
     } else if found.len() as u64 != segment_len {
@@ -72,10 +84,41 @@ pub fn plan(
     }))
 }
 
+/// Works out the form of a segment whose header is lost. A journal never returns to plain segments, so its
+/// neighbours help. Without evidence of packing, the result is plain, which every release can read.
+fn lost_form(
+    dir: &Path,
+    options: &Options,
+    first: u64,
+    found: &[u8],
+    messages: &[Box<[u8]>],
+) -> Result<Form, JournalError> {
+    let firsts = files::firsts(dir)?;
+    let is_packed = |other: Option<&u64>| {
+        other.and_then(|other| read_header(dir, *other)).is_some_and(|(_, form)| form == Form::Packed)
+    };
+    let plain_len = HEADER_LEN + messages.iter().map(|message| padded_len(message.len())).sum::<usize>();
+    let overflows = plain_len as u64 > options.segment_len.max(found.len() as u64);
+    let was_packed = is_packed(firsts.range(..first).next_back())
+        || overflows && is_packed(firsts.range(first + 1..).next())
+        || stored_records(found).any(|(_, record)| packing::is_packed(record));
+    Ok(if was_packed { Form::Packed } else { Form::Plain })
+}
+
+/// Whether the last record of a segment's `image` is at the same offset in the bytes `found` on the disk.
+fn ends_in_place(image: &[u8], found: &[u8]) -> bool {
+    let at = image.len() - messages(&image[HEADER_LEN..]).last().map_or(0, |last| padded_len(last.len()));
+    let last = |bytes: &[u8]| {
+        let record = bytes.get(at..image.len())?;
+        intact_message(record, &mut Vec::new()).map(|(number, _)| (number, padded_len(message_len(record))))
+    };
+    last(image) == last(found)
+}
+
 /// A segment's on-disk bytes, together with the verified records that it should contain.
 struct Restored {
     found: Vec<u8>,
-    header: Option<Header>,
+    header: Option<(Header, Form)>,
     /// Whether the segment is sealed or followed by another, so that its last record is known.
     is_closed: bool,
     rebuilt: Rebuilt,
@@ -93,21 +136,21 @@ fn restore(
         files::find_segment(dir, first).map(|path| read_from_disk(&path)).transpose()?.unwrap_or_default();
     let is_ours =
         |header: &Header, first| (header.cluster, header.stream, header.first()) == (cluster, stream, first);
-    let header = header_of(&found).filter(|header| is_ours(header, first));
+    let header = header_of(&found).filter(|(header, _)| is_ours(header, first));
     let own = records_of(&found, cluster, stream, &(first..=u64::MAX));
     let hash_and_last =
         seals::read(dir)?.seals.iter().find(|seal| seal.first == first).map(|seal| (seal.hash, seal.last));
     let next = files::firsts(dir)?.range(first + 1..).next().copied();
-    let (hash, before) = (hash_and_last.map(|(hash, _)| hash), header.map(|header| header.before));
+    let (hash, before) = (hash_and_last.map(|(hash, _)| hash), header.map(|(header, _)| header.before));
     let (last, end) = match (hash_and_last, next) {
         (Some((_, last)), _) => (last, None),
-        (None, Some(next)) => match read_header(dir, next).filter(|header| is_ours(header, next)) {
+        (None, Some(next)) => match read_header(dir, next).filter(|(header, _)| is_ours(header, next)) {
             // The next segment's header is damaged too. Reconstruct that segment first, which yields the
             // verified position at which this one ends.
             None if stream == Stream::Frames => {
                 (next - 1, Some(restore(dir, options, next, next, sources)?.rebuilt.0))
             }
-            header => (next - 1, header.map(|header| header.before)),
+            header => (next - 1, header.map(|(header, _)| header.before)),
         },
         (None, None) => {
             let (last, record) = own.range(number..).next().ok_or(RepairError::NoProof)?;
@@ -121,7 +164,7 @@ fn restore(
     Ok(Restored { found, header, is_closed: hash.is_some() || next.is_some(), rebuilt })
 }
 
-fn read_header(dir: &Path, first: u64) -> Option<Header> {
+fn read_header(dir: &Path, first: u64) -> Option<(Header, Form)> {
     let mut bytes = [0; HEADER_LEN];
     File::open(files::find_segment(dir, first)?).ok()?.read_exact_at(&mut bytes, 0).ok()?;
     header_of(&bytes)

@@ -3,7 +3,8 @@
 use super::{RecordSource, Records};
 use crate::disk_reader::{ALIGNMENT, DiskReader};
 use crate::error::{JournalError, io_at};
-use crate::segment::{RECORD_ALIGNMENT, message_len, padded_len};
+use crate::header::Form;
+use crate::segment::{RECORD_ALIGNMENT, intact_message, message_len, padded_len};
 use crate::{HEADER_LEN, Header, Stream, files};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -15,16 +16,20 @@ const READ_LEN: usize = 256 << 10;
 /// padding.
 const UNREADABLE: u8 = 0xFF;
 
-/// Yields every message in `bytes` that has a valid checksum, with its sequence number. After damage, the
-/// search resumes at each 8-byte boundary.
-pub fn intact_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+/// Yields every message in `bytes` that has a valid checksum and is not packed, with its sequence number. After
+/// damage, the search resumes at each 8-byte boundary.
+pub fn intact_records(bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    stored_records(bytes).filter(|(_, record)| !packing::is_packed(record))
+}
+
+/// Like [`intact_records`], but also yields packed records, as they are stored.
+pub(super) fn stored_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    let mut buffer = Vec::new();
     std::iter::from_fn(move || {
         while bytes.len() >= prelude::PRELUDE_LEN {
-            let message = bytes
-                .get(..message_len(bytes))
-                .filter(|message| (1..=wire::MAX_MESSAGE_LEN).contains(&message.len()));
-            let found = message.and_then(|message| Some((prelude::check(message).ok()?.number, message)));
-            let step = found.map_or(RECORD_ALIGNMENT, |(_, message)| padded_len(message.len()));
+            let found =
+                intact_message(bytes, &mut buffer).map(|(number, _)| (number, &bytes[..message_len(bytes)]));
+            let step = found.map_or(RECORD_ALIGNMENT, |(_, record)| padded_len(record.len()));
             bytes = bytes.get(step..).unwrap_or_default();
             if found.is_some() {
                 return found;
@@ -56,8 +61,8 @@ pub(super) fn read_from_disk(path: &Path) -> Result<Vec<u8>, JournalError> {
 }
 
 /// Parses the header at the start of a segment's bytes. Returns `None` if it is damaged.
-pub(super) fn header_of(bytes: &[u8]) -> Option<Header> {
-    Header::of(bytes.first_chunk()?).ok()
+pub(super) fn header_of(bytes: &[u8]) -> Option<(Header, Form)> {
+    Header::decode(bytes.first_chunk()?).ok()
 }
 
 /// Extracts a segment's intact records in the range `numbers`. Returns none if the header names another
@@ -69,9 +74,10 @@ pub(super) fn records_of(
     numbers: &RangeInclusive<u64>,
 ) -> Records {
     let mut records = Records::new();
-    if header_of(bytes).is_none_or(|header| (header.cluster, header.stream) == (cluster, stream)) {
-        let found = intact_records(bytes.get(HEADER_LEN..).unwrap_or_default());
-        for (number, message) in found.filter(|(number, _)| numbers.contains(number)) {
+    if header_of(bytes).is_none_or(|(header, _)| (header.cluster, header.stream) == (cluster, stream)) {
+        let (found, mut buffer) = (stored_records(bytes.get(HEADER_LEN..).unwrap_or_default()), Vec::new());
+        for (number, record) in found.filter(|(number, _)| numbers.contains(number)) {
+            let message = packing::message_of(record, &mut buffer).expect("the record is intact");
             records.entry(number).or_insert_with(|| message.into());
         }
     }

@@ -7,6 +7,7 @@ mod archiving;
 mod damage;
 mod directory;
 mod golden;
+mod packed;
 mod rate;
 mod reading;
 mod repair;

@@ -18,8 +18,16 @@ fn messages(stream: Stream) -> Vec<Vec<u8>> {
 }
 
 fn written(messages: &[Vec<u8>], options: Options, is_sealed: bool) -> TempDir {
+    written_in(false, messages, options, is_sealed)
+}
+
+/// With `packs`, all segments but the first are packed.
+fn written_in(packs: bool, messages: &[Vec<u8>], options: Options, is_sealed: bool) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let (mut journal, _) = try_open(dir.path(), options).unwrap();
+    if packs {
+        journal.start_packing();
+    }
     append_all(&mut journal, messages);
     journal.sync_now().unwrap();
     let mut syncer = journal.syncer();
@@ -62,11 +70,13 @@ proptest! {
     fn any_damage_before_the_last_segment_is_repaired_to_the_same_bytes(
         are_frames: bool,
         is_sealed: bool,
+        packs: [bool; 2],
         damages in prop::collection::vec((0..5_u8, any::<prop::sample::Index>(), 0..SEGMENT as usize, 0..8_u8), 1..3),
     ) {
         let stream = if are_frames { Stream::Frames } else { Stream::Events };
         let messages = messages(stream);
-        let (own, copy) = (written(&messages, options(stream), is_sealed), copy_of(&messages, stream));
+        let own = written_in(packs[0], &messages, options(stream), is_sealed);
+        let copy = written_in(packs[1], &messages, Options { segment_len: 2 * SEGMENT, ..options(stream) }, true);
         let (paths, intact) = (segments(own.path()), files(own.path()));
         for (kind, segment, at, bit) in damages {
             let path = &paths[segment.index(paths.len() - 1)];
@@ -97,6 +107,20 @@ fn neighbouring_segments_without_seals_and_headers_are_repaired() {
     }
     assert!(contents(&open_with_repairs(own.path(), Stream::Frames, &[&copy]).unwrap()) == messages);
     assert!(files(own.path()) == intact);
+}
+
+#[test]
+fn the_start_of_the_last_segment_is_repaired_in_its_packed_form() {
+    let messages = Stamper::new().many(85);
+    let (own, copy) =
+        (written_in(true, &messages, options(Stream::Frames), true), copy_of(&messages, Stream::Frames));
+    let (paths, intact) = (segments(own.path()), files(own.path()));
+    assert_eq!(paths.len(), 2);
+    for damaged in [HEADER..HEADER + 512, 0..512] {
+        edit(&paths[1], |bytes| bytes[damaged].fill(0xEE));
+        assert!(contents(&open_with_repairs(own.path(), Stream::Frames, &[&copy]).unwrap()) == messages);
+        assert!(files(own.path()) == intact);
+    }
 }
 
 #[test]

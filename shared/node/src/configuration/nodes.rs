@@ -149,7 +149,7 @@ fn shared_address(
         let mut addresses = tcp_addresses(node, publishers.get(&node.id).copied().unwrap_or_default());
         // For the metrics and market data listeners, a wildcard address such as `0.0.0.0:9464` is not a
         // conflict, since nodes on different hosts can each bind it.
-        for address in &mut addresses[FIRST_OF_ONE_HOST..] {
+        for address in &mut addresses[FIRST_LISTENER_INDEX..] {
             address.take_if(|address| address.ip().is_unspecified());
         }
         addresses
@@ -161,7 +161,7 @@ fn shared_address(
 }
 
 /// The index in [`tcp_addresses`] at which the metrics and market data listeners start.
-const FIRST_OF_ONE_HOST: usize = 5;
+const FIRST_LISTENER_INDEX: usize = 5;
 
 /// All addresses at which a node must accept connections.
 fn tcp_addresses(node: &NodeEntry, publisher: PublisherSettings) -> [Option<SocketAddr>; 8] {

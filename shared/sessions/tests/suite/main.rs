@@ -115,7 +115,7 @@ impl Log {
     }
 
     fn activate(&mut self, version: u32) -> Result<(), Divergence> {
-        let body = RulesVersion { rules: Rules(version), reserved: [cluster::schema::LEVEL, 0, 0, 0] };
+        let body = RulesVersion { rules: Rules(version), reserved: [7, 0, 0, 0] };
         self.append(CommandKind::RulesVersion as u8, body.as_bytes(), &[])
     }
 

@@ -64,6 +64,9 @@ attachments! {
     /// Attached to a delivery watermark: the last report that the client is known to have read. Since rules
     /// version 9.
     ConfirmedReport(ReportSeq);
+    /// Marks the last `Cancelled` event of a slice of a large mass cancel. Gateways respond with
+    /// [`NextSlice`](crate::extra::NextSlice). The value is always 1. Since rules version 9.
+    EndOfSlice(u8);
 }
 
 impl Attachment for PriceControls {

@@ -435,6 +435,9 @@ impl Model {
             RejectReason::IdUnchecked => RejectReason::UnknownOrder,
             reason => reason,
         })?;
+        if self.report_pending(&[order.id]) {
+            return Err(RejectReason::TooLate);
+        }
         self.cancel_resting(order.id, CancelReason::Operator, ClOrdId::default());
         self.announce(MassCancelledFor {
             scope: MassScope::Session,
@@ -449,17 +452,12 @@ impl Model {
 
     fn mass_cancel_for(&mut self, c: &MassCancelFor) {
         let ids = self.in_scope(c.scope, c.subject, |_| true);
-        for id in &ids {
-            self.cancel_resting(*id, CancelReason::Operator, ClOrdId::default());
-        }
-        self.announce(MassCancelledFor {
-            scope: c.scope,
-            reserved: [0; 3],
-            subject: c.subject,
-            count: u32::try_from(ids.len()).expect("orders are few"),
-            reserved2: [0; 4],
-            act: c.act,
-        });
+        let MassCancelFor { scope, subject, act, .. } = *c;
+        let result = |count| {
+            Some(MassCancelledFor { scope, reserved: [0; 3], subject, count, reserved2: [0; 4], act }.into())
+        };
+        self.is_result_put_off =
+            self.cancel_many(&ids, CancelReason::Operator, (wire::SessionId(0), false), result);
     }
 
     /// Rules 7 frees holdings at the end of the day, and rules 9 after every command.
@@ -499,6 +497,7 @@ impl Model {
     }
 
     fn end_day(&mut self, c: &EndDay) -> Result<(), RejectReason> {
+        self.report_slice(usize::MAX);
         if self.rules >= 9 && self.attached.get().value::<wire::attachment::KeepPhases>().is_some() {
             for id in
                 self.open_where(|o| o.ask.tif == wire::command::TimeInForce::Day || o.ask.is_immediate())

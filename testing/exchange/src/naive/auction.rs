@@ -31,6 +31,9 @@ impl Model {
 
     pub(super) fn set_phase(&mut self, c: &SetPhase) {
         let which: Vec<u32> = if { c.instrument } == InstrumentId::ALL {
+            if c.phase == Phase::Closed {
+                self.report_pending(&self.open_where(|_| true));
+            }
             self.instruments.keys().copied().collect()
         } else if self.instruments.contains_key(&{ c.instrument }.0) {
             vec![{ c.instrument }.0]
@@ -71,6 +74,9 @@ impl Model {
     }
 
     pub(super) fn change_phase(&mut self, instrument: InstrumentId, phase: Phase, act: OperatorAction) {
+        if matches!(phase, Phase::Continuous | Phase::Closed) {
+            self.report_pending(&self.open_where(|o| o.ask.instrument == instrument));
+        }
         self.report_unfunded(instrument);
         let known = self.instruments.get_mut(&instrument.0).expect("looked up");
         let before = known.terms.phase;

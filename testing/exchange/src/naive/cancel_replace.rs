@@ -2,8 +2,9 @@
 
 use super::forgetting::Found;
 use super::order::{Ask, LadderKind, Order};
+use super::slices::Unreported;
 use super::{ClOrdIdUse, Fault, Model};
-use crate::support::OwnedExtension;
+use crate::support::{OwnedEvent, OwnedExtension};
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
 use wire::command::{CancelOrder, MassCancel, MassScope, Phase, ReplaceOrder, Side, TimeInForce};
 use wire::event::{
@@ -60,7 +61,7 @@ impl Model {
 
     /// The checks that cancel and replace have in common.
     fn check_request(
-        &self,
+        &mut self,
         session: SessionId,
         request: ClOrdId,
         (orig, instrument, side): (ClOrdId, InstrumentId, Side),
@@ -94,7 +95,14 @@ impl Model {
                 _ => {}
             }
         }
-        let named = state(&found);
+        let mut named = state(&found);
+        if let Ok(order) = found
+            && self.is_logged_on(session)
+            && self.report_pending(&[order.id])
+        {
+            named.1 = OrderStatus::Cancelled;
+            found = Err((RejectReason::TooLate, named));
+        }
         if let Some((reason, _)) = refused {
             return Err((reason, named));
         }
@@ -233,7 +241,15 @@ impl Model {
                 refused,
                 false,
             )
-            .and_then(|old| self.replaced(&old, c).map_err(|reason| (reason, self.named_state(&old))));
+            .and_then(|old| {
+                let asked = Ask::of(&c.terms);
+                if old.ladder == LadderKind::Book
+                    && (asked.instrument, asked.side) == (old.ask.instrument, old.ask.side)
+                {
+                    self.report_crossed(&asked, old.participant);
+                }
+                self.replaced(&old, c).map_err(|reason| (reason, self.named_state(&old)))
+            });
         match verdict {
             Ok((order, keeps)) => {
                 let at = self.find(order.id);
@@ -334,7 +350,7 @@ impl Model {
             (Some(_), ..) if scope == MassScope::Session => Ok(Vec::new()),
             (Some(_), ..) | (_, Some(_), Some(_)) => Err(RejectReason::UnsupportedOrder),
             (_, Some(KillSwitch(0)), _) => Ok(Vec::new()),
-            (_, _, Some(id)) if ids.contains(&id) => Ok(vec![id]),
+            (_, _, Some(id)) if ids.contains(&id) && !self.report_pending(&[id]) => Ok(vec![id]),
             (_, _, Some(_)) => Err(RejectReason::UnknownOrder),
             _ => Ok(ids),
         });
@@ -369,13 +385,18 @@ impl Model {
             Some(KillSwitch(0)) => self.self_stopped.remove(&self.participant_of(session)),
             Some(_) => self.self_stopped.insert(self.participant_of(session)),
         };
-        for id in &ids {
-            self.cancel_resting(*id, CancelReason::MassCancel, ClOrdId::default());
-        }
-        let count = first.map_or(u32::try_from(ids.len()).expect("orders are few"), |(_, count)| count);
+        let is_first_unanswered = first.is_some()
+            && self.unreported.iter().any(|item| {
+                matches!(item, Unreported::End(to, _, Some(OwnedEvent::MassCancelled(done))) if (*to, done.request) == (session, c.cl_ord_id))
+            });
+        let waits = is_first_unanswered || switch.is_some() && !self.unreported.is_empty();
+        let mut counted = 0;
+        self.cancel_many(&ids, CancelReason::MassCancel, (session, waits), |count| {
+            counted = first.map_or(count, |(_, count)| count);
+            Some(MassCancelled { request: c.cl_ord_id, count: counted, scope, reserved: [0; 7] }.into())
+        });
         if has_key && first.is_none() {
-            self.mass_cancels.push((*c, count));
+            self.mass_cancels.push((*c, counted));
         }
-        self.report(session, MassCancelled { request: c.cl_ord_id, count, scope, reserved: [0; 7] });
     }
 }

@@ -3,7 +3,7 @@
 use super::{Fault, Model};
 use wire::command::{CancelOnDisconnect, CancelWhen, LogoutReason};
 use wire::event::CancelReason;
-use wire::{ClOrdId, Incarnation, NodeId, SessionId};
+use wire::{Incarnation, NodeId, SessionId};
 
 impl Model {
     pub(super) fn set_disconnect_rule(&mut self, session: SessionId, rule: CancelOnDisconnect) {
@@ -73,9 +73,8 @@ impl Model {
         let is_due = |session: SessionId| {
             gone.contains(&session.0) || passed.iter().any(|owner| self.shares_with(*owner, session))
         };
-        for id in self.open_where(|order| is_due(order.session)) {
-            self.cancel_resting(id, CancelReason::ClientGone, ClOrdId::default());
-        }
+        let ids = self.open_where(|order| is_due(order.session));
+        self.cancel_many(&ids, CancelReason::ClientGone, (SessionId(0), false), |_| None);
         self.disconnects.retain(|_, due| *due + late > now);
         self.deadlines.retain(|_, (due, _)| *due + late > now);
     }

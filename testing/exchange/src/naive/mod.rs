@@ -22,6 +22,7 @@ mod order;
 mod prices;
 mod quotes;
 mod sessions;
+mod slices;
 mod status;
 mod trading;
 
@@ -157,6 +158,11 @@ pub struct Model {
     holdings: BTreeSet<(u32, u32)>,
     /// Under rules 9: the day's mass cancels with an idempotency key, and how many orders each cancelled.
     mass_cancels: Vec<(wire::command::MassCancel, u32)>,
+    unreported: Vec<slices::Unreported>,
+    /// The command that produced the last slice, and its time.
+    last_slice: (u64, u64),
+    /// The present command is an operator's mass cancel, whose result comes later.
+    is_result_put_off: bool,
     /// Under rules 9: the last report that each session's client has read.
     confirmed: BTreeMap<u32, u32>,
     /// By account, and instrument or all.
@@ -250,6 +256,9 @@ impl Model {
             shares: BTreeMap::new(),
             holdings: BTreeSet::new(),
             mass_cancels: Vec::new(),
+            unreported: Vec::new(),
+            last_slice: (0, 0),
+            is_result_put_off: false,
             confirmed: BTreeMap::new(),
             risk: BTreeMap::new(),
             unverified: BTreeMap::new(),
@@ -293,6 +302,7 @@ impl Model {
         self.expire();
         self.expire_holds();
         self.cancel_disconnected();
+        self.report_due_slice(None);
         if is_check_due {
             self.instruments.clone().into_keys().for_each(|id| self.report_unfunded(InstrumentId(id)));
         }
@@ -318,7 +328,8 @@ impl Model {
             AnyCommand::Extra(command) => self.execute_extra(command),
         }
         // Every command of an operator has an event, which the audit trail shows.
-        if self.rules >= 8
+        if !std::mem::take(&mut self.is_result_put_off)
+            && self.rules >= 8
             && self.sender.0 == wire::OPERATORS
             && command.from_operator()
             && self.out.is_empty()
@@ -342,6 +353,7 @@ impl Model {
             ExtraCommand::LedgerBatch(c) => return self.execute_batch(c),
             ExtraCommand::MassQuote(c) => return self.mass_quote(c),
             ExtraCommand::RecallIds(_) if self.rules >= 7 => return self.recall_ids(),
+            ExtraCommand::NextSlice(c) if self.rules >= 9 => return self.report_due_slice(Some(c.after)),
             ExtraCommand::ResetTime(_) => return,
             _ if self.rules < 6 => Err(RejectReason::OutOfRange),
             ExtraCommand::SetReference(c) => self.set_reference(c),
@@ -569,6 +581,8 @@ impl Model {
     }
 
     fn cancel_resting(&mut self, id: u64, reason: CancelReason, request: ClOrdId) {
+        let reason = self.pending_reason(id).unwrap_or(reason);
+        self.unreported.retain(|item| !matches!(item, slices::Unreported::Order(order, _) if *order == id));
         let at = self.find(id);
         let order = self.orders.remove(at);
         self.report_cancelled(&order, reason, request);

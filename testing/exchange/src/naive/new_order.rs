@@ -324,6 +324,9 @@ impl Model {
     }
 
     pub(super) fn new_order(&mut self, c: &NewOrder) {
+        if !Ask::of(&c.terms).is_stop() {
+            self.report_crossed(&Ask::of(&c.terms), self.participant_of(c.session));
+        }
         let qty = self.quantity_of(c);
         let c = &NewOrder { terms: Terms { qty: qty.map_or(c.terms.qty, Qty), ..c.terms }, ..*c };
         match self.check_new(c, qty.err()) {

@@ -119,6 +119,7 @@ impl Model {
     }
 
     fn end_call(&mut self, id: InstrumentId, extensions: u8, act: OperatorAction) {
+        self.report_pending(&self.open_where(|o| o.ask.instrument == id));
         let known = *self.instrument_mut(id);
         let (paying, _) = self.without_unfunded(id);
         let (controls, found) = (known.prices.controls, paying.auction_price(id));

@@ -230,6 +230,7 @@ impl Model {
 
     fn enter_quote(&mut self, c: &MassQuote, entry: ClOrdId, terms: Terms) {
         self.forget_ids();
+        self.report_crossed(&Ask::of(&terms), self.participant_of(c.session));
         let event = Outbound(self.next_event());
         let request = NewOrder {
             session: c.session,

@@ -65,8 +65,12 @@ impl Model {
                 (Some(one), None) | (None, Some(one)) => one,
                 (None, None) => break,
             };
+            if self.report_pending(&[next]) {
+                continue;
+            }
             let at = self.find(next);
             let order = self.orders.remove(at);
+            self.report_crossed(&order.ask, order.participant);
             let order = self.trigger(order);
             if self.phase(instrument) == Phase::Continuous {
                 self.match_order(order, false, span);
@@ -339,6 +343,10 @@ impl Model {
         price: i64,
         qty: u64,
     ) {
+        assert!(
+            [first.id, second.id].iter().all(|id| self.pending_reason(*id).is_none()),
+            "a cancelled order trades"
+        );
         self.last_trade += 1;
         let instrument = first.ask.instrument;
         let known = self.instruments.get_mut(&instrument.0).expect("it has orders");

@@ -213,6 +213,9 @@ impl Generator {
         } else {
             d
         };
+        if let Some(after) = model.last_slice().filter(|_| d.fork().one_in(12)) {
+            return OwnedCommand::extra(&wire::extra::NextSlice { after: Seq(after.0 - d.below(4) / 3) });
+        }
         if self.latest >= Rules(4) && d.one_in(self.raise_share) {
             return raise_limit(model, d);
         }

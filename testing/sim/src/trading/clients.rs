@@ -477,7 +477,9 @@ impl Client {
             ));
         }
         let is_overtaken = |request: &PendingRequest| {
+            // The result of a large mass cancel follows its last slice, which later orders may precede.
             (1..order.seq).contains(&request.seq)
+                && request.msg_type != "q"
                 && request.again.is_none()
                 && !checker.is_excused_from(request.after_event)
         };

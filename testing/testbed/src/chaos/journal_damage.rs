@@ -72,8 +72,11 @@ pub fn cut_power(
         // The first segment's header is synced before anything else; the header of any other is synced with its first message.
         let header = if seen.header.first() == 1 { HEADER_LEN } else { 0 };
         let end = synced_ends.entry(seen.file.to_owned()).or_insert(header);
+        // The synced bytes end where the first unsynced record begins, or else with the segment.
         if number <= synced {
-            *end = usize::try_from(seen.offset).unwrap_or(usize::MAX) + seen.message.len();
+            *end = usize::MAX;
+        } else if *end == usize::MAX {
+            *end = usize::try_from(seen.offset).unwrap_or(usize::MAX);
         }
         ControlFlow::Continue(())
     })?;

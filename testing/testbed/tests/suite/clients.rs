@@ -36,23 +36,9 @@ fn the_unified_calls_of_ccxt_work() {
 }
 
 #[test]
-fn the_typed_client_works_and_is_the_one_that_the_description_yields() {
+fn the_python_client_in_one_file_works() {
     if !has(needs::PYTHON, "python3", &["-c", "import sys; assert sys.version_info >= (3, 11)"]) {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
-    let description = directory.path().join("openapi.json");
-    std::fs::write(&description, serde_json::to_vec(&web::openapi()).unwrap()).unwrap();
-    let generated = Command::new("python3")
-        .arg(examples().join("python/generate.py"))
-        .arg(&description)
-        .output()
-        .unwrap();
-    assert!(generated.status.success(), "{}", String::from_utf8_lossy(&generated.stderr));
-    let committed = std::fs::read_to_string(examples().join("python/lockstep_client.py")).unwrap();
-    assert!(
-        String::from_utf8_lossy(&generated.stdout) == committed,
-        "examples/python/lockstep_client.py is outdated: its first lines say how to write it again"
-    );
     try_client("python/try_it.py");
 }

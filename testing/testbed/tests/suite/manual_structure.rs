@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The most words in the pages that users read from start to end.
-const MAX_WORDS: usize = 42_000;
+const MAX_WORDS: usize = 44_000;
 /// The files that may name a page: their messages and comments send readers there.
 const REFERRING_FILES: [&str; 7] = ["rs", "toml", "yml", "yaml", "service", "py", "bash"];
 

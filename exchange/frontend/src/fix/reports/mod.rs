@@ -35,7 +35,7 @@ use wire::{
 
 pub(crate) use codes::overload_text;
 use dialect::{Dialect, ReportKind};
-pub(crate) use reference_data::{answer, max_answers, report_phase};
+pub(crate) use reference_data::{answer, max_response_messages, report_phase};
 pub(crate) use rejections::{
     GatewayReportId, reject_cancel, reject_mass_cancel, reject_order, reject_query, rejected_order,
     rejected_replace,

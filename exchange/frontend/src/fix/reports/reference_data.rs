@@ -27,7 +27,7 @@ enum RequestResult {
 }
 
 /// An upper bound on the messages in one reference data response: one per instrument.
-pub(crate) fn max_answers(instruments: &Instruments) -> usize {
+pub(crate) fn max_response_messages(instruments: &Instruments) -> usize {
     instruments.iter().len().max(1)
 }
 

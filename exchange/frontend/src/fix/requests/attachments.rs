@@ -8,7 +8,7 @@ use wire::attachment::{NamedOrder, ShortSale};
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
 
 /// The maximum combined size of a request's routing fields, parties and other echoed fields.
-pub(crate) const MAX_REPEATED_BYTES: usize = 1_024;
+pub(crate) const MAX_ECHOED_BYTES: usize = 1_024;
 
 /// Maps a request's routing tag to the tag that carries its value in the response (FIX 4.4 volume 1, "Third
 /// party message routing").
@@ -65,9 +65,9 @@ pub(super) fn read(
     let mut length = 0;
     for (tag, value) in message.fields().filter(|(tag, _)| return_tag(*tag).is_some() || is_repeated(*tag)) {
         length += "123=|".len() + value.len();
-        if length > MAX_REPEATED_BYTES {
+        if length > MAX_ECHOED_BYTES {
             let why = format!(
-                "routing fields, parties and the other fields that reports repeat may have {MAX_REPEATED_BYTES} bytes together"
+                "routing fields, parties and the other fields that reports repeat may have {MAX_ECHOED_BYTES} bytes together"
             );
             return Err(Rejection::Id(session::out_of_range(message, tag), why));
         }

@@ -29,7 +29,7 @@ use wire::{
 };
 use zerocopy::TryFromBytes;
 
-pub(crate) use attachments::{MAX_REPEATED_BYTES, repeated_fields_of};
+pub(crate) use attachments::{MAX_ECHOED_BYTES, repeated_fields_of};
 pub(crate) use fast_path::{likely_ids, read_fast_path};
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RejectedMassCancel, RejectedQuery};
@@ -224,7 +224,7 @@ pub(crate) struct RejectedOrder {
 
 impl RejectedOrder {
     /// Each field is truncated to this many bytes when attached to the command.
-    const MAX_VALUE: usize = 400;
+    const MAX_FIELD_LEN: usize = 400;
 
     /// Attaches this rejection to the order's command, so that the engine issues it. Only the engine knows
     /// whether the ClOrdID belongs to a live order.
@@ -238,7 +238,7 @@ impl RejectedOrder {
                 (tags::ORDER_QTY, &*self.qty),
                 (tags::TEXT, self.text.as_bytes()),
             ] {
-                fields.bytes(tag, &value[..value.len().min(Self::MAX_VALUE)]);
+                fields.bytes(tag, &value[..value.len().min(Self::MAX_FIELD_LEN)]);
             }
         });
     }

@@ -414,7 +414,7 @@ fn instruction_problem(
             Some(format!("ExecInst(18)={other} is not supported: use 6 for post only"))
         }
         tags::CURRENCY | SETTL_CURRENCY => {
-            let paid_in = instrument.paid_otherwise(value)?;
+            let paid_in = instrument.other_settlement_currency(value)?;
             let name = if tag == tags::CURRENCY { "Currency" } else { "SettlCurrency" };
             Some(format!("{name}({tag})={shown}: {} is paid in {paid_in}", instrument.symbol))
         }

@@ -234,7 +234,7 @@ impl EntryFields<'_> {
         };
         let side = |at: usize| {
             let instrument = self.instrument.find(instruments).map_err(|(reason, _)| reason)?;
-            if self.currency.and_then(|named| instrument.paid_otherwise(named)).is_some() {
+            if self.currency.and_then(|named| instrument.other_settlement_currency(named)).is_some() {
                 return Err(RejectReason::UnknownCurrency);
             }
             let decimals = instrument.decimals;

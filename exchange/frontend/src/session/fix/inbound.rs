@@ -96,7 +96,7 @@ impl ClientSession {
     /// Whether the gateway has status queries to send, to learn the outcome of the client's PossDup requests,
     /// and the engine would answer them now. The engine answers only while the session is open, so after a
     /// logout the queries wait for the next Logon.
-    pub(super) fn can_ask(&self) -> bool {
+    pub(super) fn has_status_queries(&self) -> bool {
         let ownership = &self.core.ownership;
         self.fix.has_questions() && (ownership.is_open_at_exchange || ownership.queued_logout.is_some())
     }
@@ -326,7 +326,7 @@ impl ClientSessions {
         index: usize,
         request: &ReferenceDataRequest,
     ) {
-        let messages = reports::max_answers(&self.exchange.instruments);
+        let messages = reports::max_response_messages(&self.exchange.instruments);
         if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
             let text = "answers to earlier requests of this kind are still in flight: retry in a moment";
             return self.business_reject(now, index, request.id, 0, text);
@@ -362,7 +362,7 @@ impl ClientSessions {
         while self.commands.admission.in_flight() * 4 < self.commands.admission.limit()
             && let Some(&index) = self.work.poss_dups.first()
         {
-            if self.clients[index].can_ask() {
+            if self.clients[index].has_status_queries() {
                 self.send_record_or_question(now, index, false, out);
             } else {
                 self.work.poss_dups.pop_first();

@@ -29,7 +29,7 @@ const EVENTS_PER_CHUNK: u32 = 1_024;
 
 /// The maximum number of gateway rejections to recover for a resend. Unlike reports, they all stay in memory
 /// during the recall. The client is told if older ones are left out.
-const MAX_RECALLED_ANSWERS: usize = 1 << 18;
+const MAX_RECALLED_REJECTIONS: usize = 1 << 18;
 
 /// A range of events that is fetched from the log in one request, and the MsgSeqNums under which their
 /// reports are resent.
@@ -50,7 +50,7 @@ pub(crate) struct MessageRecall {
     before_reset: ReportSeq,
     /// Whether the backward search through the log has reached the last sequence number reset. Rejections
     /// recorded before that reset have obsolete MsgSeqNums and are ignored.
-    has_all_answers: bool,
+    has_all_rejections: bool,
     /// The gateway rejections found in the log so far, by the MsgSeqNum under which each was sent.
     answers: BTreeMap<u64, RecordedAnswer>,
     /// The chunks that the backward search through the log has found so far, newest first. Their MsgSeqNum
@@ -110,7 +110,7 @@ impl MessageRecall {
         for event in events.iter().rev().filter(|event| is_for_fix(event)) {
             match event.data()? {
                 EventData::SessionNumbers(numbers) => {
-                    self.has_all_answers |= numbers.next_client_seq == 1;
+                    self.has_all_rejections |= numbers.next_client_seq == 1;
                     // The sequence numbers were reset here, so the search need not go further back than
                     // `told`, the last report delivered before the reset. The reset's own event is not the
                     // boundary, because reports that were still undelivered were sent under the new numbers.
@@ -121,13 +121,13 @@ impl MessageRecall {
                 // Ignore a record from a gateway that had already lost the session. The new owner asked the
                 // client to resend those requests.
                 EventData::StatusRejected(rejected) if rejected.reason == RejectReason::NotLoggedOn => {}
-                _ if self.has_all_answers => {}
+                _ if self.has_all_rejections => {}
                 _ => {
                     let answers = rejection_log::recorded(event.attachments());
                     for answer in answers.filter(|answer| unassigned.contains(&answer.seq)) {
                         self.answers.entry(answer.seq).or_insert(answer);
                     }
-                    while self.answers.len() > MAX_RECALLED_ANSWERS {
+                    while self.answers.len() > MAX_RECALLED_REJECTIONS {
                         self.lost_upto = self.lost_upto.max(self.answers.pop_first().map(|(seq, _)| seq));
                     }
                 }
@@ -249,7 +249,7 @@ impl FixSession {
             numbers,
             newest,
             before_reset: ReportSeq(0),
-            has_all_answers: false,
+            has_all_rejections: false,
             answers: BTreeMap::new(),
             chunks: Vec::new(),
             fetching,
@@ -262,7 +262,7 @@ impl FixSession {
     /// Handles the events in the range `wanted`, fetched from the log to serve a ResendRequest. While the
     /// backward search is running, returns the next range to fetch. Once it is complete, rebuilds this
     /// range's messages and hands them to the FIX session to resend.
-    pub(in crate::session) fn answer_recall(
+    pub(in crate::session) fn handle_recalled_events(
         &mut self,
         now: Nanos,
         wanted: ReportRange,

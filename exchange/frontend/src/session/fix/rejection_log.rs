@@ -250,7 +250,7 @@ impl ClientSessions {
         out: Out<'_>,
     ) -> bool {
         while !self.clients[index].fix.session.outbox().records.is_empty()
-            || self.clients[index].can_ask() && self.exchange.instruments.rules.has_attachments()
+            || self.clients[index].has_status_queries() && self.exchange.instruments.rules.has_attachments()
         {
             if matches!(self.commands.admission.pressure(), Pressure::Full(_)) {
                 return false;

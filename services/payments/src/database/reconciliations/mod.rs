@@ -16,15 +16,25 @@
 //! | `steps` | turns changes into steps, and applies one |
 //! | `open_lines` | the stored form of a line |
 
-/// Builds SQLite and PostgreSQL variants of a statement that selects from the JSON array `$1`. The array goes
-/// between `$before` and `$after`, and each element is available as `value`.
+/// Builds SQLite and PostgreSQL variants of a statement that selects from the JSON array `$1`. Each element is
+/// an array itself, and the braces name its positions. The statement is `$before`, then the elements as a
+/// table called `item`, then `$after`. Its columns are text in PostgreSQL, so numbers need a cast.
 macro_rules! over_rows {
-    ($before:literal, $after:literal) => {
-        $crate::database::reconciliations::Dialects {
-            sqlite: concat!($before, " jsonb_each($1) ", $after),
-            postgres: concat!($before, " jsonb_array_elements(CAST(CAST($1 AS TEXT) AS jsonb)) ", $after),
+    ($before:literal, { $first:ident = 0 $(, $column:ident = $position:literal)* }, $after:literal) => {{
+        macro_rules! from {
+            ($elements:literal) => {
+                concat!(
+                    $before, " (SELECT value->>0 AS ", stringify!($first),
+                    $(", value->>", $position, " AS ", stringify!($column),)*
+                    " FROM ", $elements, ") AS item ", $after
+                )
+            };
         }
-    };
+        $crate::database::reconciliations::Dialects {
+            sqlite: from!("jsonb_each($1)"),
+            postgres: from!("jsonb_array_elements(CAST(CAST($1 AS TEXT) AS jsonb))"),
+        }
+    }};
 }
 
 pub mod expected;
@@ -258,7 +268,8 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
     // that includes it. The pay-outs of these old lines may have reached the bank long ago, and must not be
     // expected there again.
     let sql = over_rows!(
-        "INSERT INTO counted_line (line_id, occurrences, is_itemized) SELECT value->>0, 1, TRUE FROM",
+        "INSERT INTO counted_line (line_id, occurrences, is_itemized) SELECT line_id, 1, TRUE FROM",
+        { line_id = 0 },
         "WHERE TRUE ON CONFLICT DO NOTHING"
     );
     connection.execute(sql.of(connection), &[serde_json::json!(ids).to_string().into()])?;

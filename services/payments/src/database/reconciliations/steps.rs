@@ -28,11 +28,16 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         "statements",
         true,
         over_rows!(
-            "INSERT INTO statement (statement_digest, format, account, currency, statement_name, statement_number, page, first_day, last_day,
-             opening_balance, closing_balance, counted, file_created, is_correction, converted_from, reconciliation_number, read_at)
-             SELECT value->>0, value->>1, value->>2, value->>3, value->>4, CAST(value->>5 AS BIGINT), CAST(value->>6 AS BIGINT), value->>7,
-             value->>8, value->>9, value->>10, value->>11, value->>12, CAST(value->>13 AS BIGINT) = 1, value->>14, CAST(value->>15 AS BIGINT),
-             CAST($2 AS TEXT) FROM",
+            "INSERT INTO statement (statement_digest, format, account, currency, statement_name, statement_number, page,
+             first_day, last_day, opening_balance, closing_balance, counted, file_created, is_correction, converted_from,
+             reconciliation_number, read_at)
+             SELECT statement_digest, format, account, currency, statement_name, CAST(statement_number AS BIGINT),
+             CAST(page AS BIGINT), first_day, last_day, opening_balance, closing_balance, counted, file_created,
+             CAST(is_correction AS BIGINT) = 1, converted_from, CAST(reconciliation_number AS BIGINT), CAST($2 AS TEXT)
+             FROM",
+            { statement_digest = 0, format = 1, account = 2, currency = 3, statement_name = 4, statement_number = 5,
+              page = 6, first_day = 7, last_day = 8, opening_balance = 9, closing_balance = 10, counted = 11,
+              file_created = 12, is_correction = 13, converted_from = 14, reconciliation_number = 15 },
             "WHERE TRUE ON CONFLICT DO NOTHING"
         ),
     ),
@@ -41,18 +46,29 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         false,
         over_rows!(
             "INSERT INTO counted_line (line_id, occurrences, is_itemized, account_day, file_created, fee)
-             SELECT value->>0, CAST(value->>1 AS BIGINT), CAST(value->>2 AS BIGINT) = 1, value->>3, value->>4, value->>5 FROM",
+             SELECT line_id, CAST(occurrences AS BIGINT), CAST(is_itemized AS BIGINT) = 1, account_day, file_created, fee
+             FROM",
+            { line_id = 0, occurrences = 1, is_itemized = 2, account_day = 3, file_created = 4, fee = 5 },
             "WHERE TRUE ON CONFLICT (line_id) DO UPDATE SET occurrences = excluded.occurrences, is_itemized = excluded.is_itemized,
              account_day = excluded.account_day, file_created = excluded.file_created, fee = excluded.fee"
         ),
     ),
-    ("finished_lines", false, over_rows!("DELETE FROM open_line WHERE line_key IN (SELECT value->>0 FROM", ")")),
+    (
+        "finished_lines",
+        false,
+        over_rows!(
+            "DELETE FROM open_line WHERE line_key IN (SELECT finished_key FROM",
+            { finished_key = 0 },
+            ")"
+        ),
+    ),
     (
         "open_lines",
         false,
         over_rows!(
             "INSERT INTO open_line (line_key, booked_on, mismatch_id, is_closed, content)
-             SELECT value->>0, value->>1, value->>2, CAST(value->>3 AS BIGINT) = 1, value->>4 FROM",
+             SELECT line_key, booked_on, mismatch_id, CAST(is_closed AS BIGINT) = 1, content FROM",
+            { line_key = 0, booked_on = 1, mismatch_id = 2, is_closed = 3, content = 4 },
             "WHERE TRUE ON CONFLICT (line_key) DO UPDATE SET mismatch_id = excluded.mismatch_id, is_closed = excluded.is_closed,
              content = excluded.content"
         ),
@@ -61,7 +77,8 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         "settled",
         true,
         over_rows!(
-            "INSERT INTO settled_entry (entry_id, settled_at) SELECT value->>0, CAST($2 AS TEXT) FROM",
+            "INSERT INTO settled_entry (entry_id, settled_at) SELECT entry_id, CAST($2 AS TEXT) FROM",
+            { entry_id = 0 },
             "WHERE TRUE ON CONFLICT DO NOTHING"
         ),
     ),
@@ -69,10 +86,14 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         "pay_outs",
         false,
         over_rows!(
-            "INSERT INTO provider_pay_out (pay_out_id, currency, pay_out_references, left_on, stated, itemized, is_finished, bank_line, received,
-             is_accepted, withdrawals, mismatch_id, is_in_ledger) SELECT value->>0, value->>1, value->>2, value->>3, value->>4, value->>5,
-             CAST(value->>6 AS BIGINT) = 1, value->>7, value->>8, CAST(value->>9 AS BIGINT) = 1, CAST(value->>10 AS BIGINT), value->>11,
-             COALESCE(CAST(value->>12 AS BIGINT), 0) = 1 FROM",
+            "INSERT INTO provider_pay_out (pay_out_id, currency, pay_out_references, left_on, stated, itemized,
+             is_finished, bank_line, received, is_accepted, withdrawals, mismatch_id, is_in_ledger)
+             SELECT pay_out_id, currency, pay_out_references, left_on, stated, itemized, CAST(is_finished AS BIGINT) = 1,
+             bank_line, received, CAST(is_accepted AS BIGINT) = 1, CAST(withdrawals AS BIGINT), mismatch_id,
+             COALESCE(CAST(is_in_ledger AS BIGINT), 0) = 1 FROM",
+            { pay_out_id = 0, currency = 1, pay_out_references = 2, left_on = 3, stated = 4, itemized = 5,
+              is_finished = 6, bank_line = 7, received = 8, is_accepted = 9, withdrawals = 10, mismatch_id = 11,
+              is_in_ledger = 12 },
             "WHERE TRUE ON CONFLICT (pay_out_id, currency) DO UPDATE SET left_on = excluded.left_on, stated = excluded.stated,
              itemized = excluded.itemized, is_finished = excluded.is_finished, bank_line = excluded.bank_line, received = excluded.received,
              is_accepted = excluded.is_accepted, withdrawals = excluded.withdrawals, mismatch_id = excluded.mismatch_id"
@@ -83,20 +104,24 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         "resolutions",
         true,
         over_rows!(
-            "UPDATE mismatch SET is_explained = resolved.explains, is_closed_by_file = is_closed_by_file OR closed_at IS NULL,
-             closed_because = CASE WHEN closed_at IS NULL THEN resolved.because ELSE closed_because END,
-             closed_at = COALESCE(closed_at, CAST($2 AS TEXT))
-             FROM (SELECT value->>0 AS id, CAST(value->>1 AS BIGINT) = 1 AS explains, value->>2 AS because FROM",
-            ") resolved WHERE mismatch_id = resolved.id"
+            "UPDATE mismatch SET is_explained = CAST(explains AS BIGINT) = 1, is_closed_by_file = is_closed_by_file OR
+             closed_at IS NULL, closed_because = CASE WHEN closed_at IS NULL THEN because ELSE closed_because END,
+             closed_at = COALESCE(closed_at, CAST($2 AS TEXT)) FROM",
+            { id = 0, explains = 1, because = 2 },
+            "WHERE mismatch_id = item.id"
         ),
     ),
     (
         "mismatches",
         true,
         over_rows!(
-            "INSERT INTO mismatch (mismatch_id, class, disposition, happened_on, reference, known, currency, in_ledger, in_file, statement_name,
-             explanation, found_at, closed_at) SELECT value->>0, value->>1, value->>2, value->>3, value->>4, value->>5, value->>6, value->>7,
-             value->>8, value->>9, value->>10, CAST($2 AS TEXT), CASE WHEN CAST(value->>11 AS BIGINT) = 0 THEN CAST($2 AS TEXT) END FROM",
+            "INSERT INTO mismatch (mismatch_id, class, disposition, happened_on, reference, known, currency, in_ledger,
+             in_file, statement_name, explanation, found_at, closed_at)
+             SELECT mismatch_id, class, disposition, happened_on, reference, known, currency, in_ledger, in_file,
+             statement_name, explanation, CAST($2 AS TEXT), CASE WHEN CAST(is_open AS BIGINT) = 0 THEN CAST($2 AS TEXT) END
+             FROM",
+            { mismatch_id = 0, class = 1, disposition = 2, happened_on = 3, reference = 4, known = 5, currency = 6,
+              in_ledger = 7, in_file = 8, statement_name = 9, explanation = 10, is_open = 11 },
             "WHERE TRUE ON CONFLICT (mismatch_id) DO UPDATE SET disposition = excluded.disposition, in_ledger = excluded.in_ledger,
              explanation = excluded.explanation, closed_at = excluded.closed_at, closed_because = NULL, is_explained = FALSE,
              is_closed_by_file = FALSE WHERE mismatch.closed_at IS NULL OR mismatch.is_closed_by_file"
@@ -107,8 +132,11 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         "postings",
         true,
         over_rows!(
-            "INSERT INTO ledger_entry (entry_id, transaction_id, debit_account, credit_account, amount, currency, reason, booked_at)
-             SELECT value->>0, value->>0, value->>1, value->>2, value->>3, value->>4, value->>5, CAST($2 AS TEXT) FROM",
+            "INSERT INTO ledger_entry (entry_id, transaction_id, debit_account, credit_account, amount, currency, reason,
+             booked_at)
+             SELECT transaction_id, transaction_id, debit_account, credit_account, amount, currency, reason,
+             CAST($2 AS TEXT) FROM",
+            { transaction_id = 0, debit_account = 1, credit_account = 2, amount = 3, currency = 4, reason = 5 },
             "WHERE TRUE ON CONFLICT DO NOTHING"
         ),
     ),

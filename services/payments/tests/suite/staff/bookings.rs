@@ -112,7 +112,8 @@ fn the_page_books_for_finance_and_shows_a_rejection() {
         let finance = world.session("fred");
         let page = world.page(&finance, "/mismatches").body;
         assert!(
-            page.contains("name=to value=\"payments-bank\"") && page.contains("name=amount value=\"30.00\""),
+            page.contains("name=\"to\" value=\"payments-bank\"")
+                && page.contains("name=\"amount\" value=\"30.00\""),
             "{page}"
         );
         let book = |session: &str, fields: &str| {

@@ -192,7 +192,7 @@ fn a_long_list_is_exported_whole_even_if_many_rows_share_a_millisecond() {
         }
         let page = world.page(&finance, "/mismatches").body;
         let more = page.split('"').find(|part| part.starts_with("/mismatches?after=")).unwrap();
-        let first_id = |page: &str| page.split("name=id value=").nth(1).unwrap()[..8].to_owned();
+        let first_id = |page: &str| page.split("name=\"id\" value=").nth(1).unwrap()[..8].to_owned();
         assert_ne!(first_id(&world.page(&finance, more).body), first_id(&page));
     });
 }

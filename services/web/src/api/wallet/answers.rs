@@ -60,15 +60,19 @@ pub(crate) struct WalletBalance {
     /// The currency code.
     pub(crate) currency: String,
     /// The amount available to spend.
+    #[schema(format = "decimal")]
     pub(crate) available: String,
     /// The amount reserved for open orders and holds.
+    #[schema(format = "decimal")]
     pub(crate) withheld: String,
     /// Total debits; holds count once posted. Absent for a trading account, and while the web node lacks the
     /// history to compute the total.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
     pub(crate) debits: Option<String>,
     /// Total credits. `credits` minus `debits` equals `available` plus `withheld`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
     pub(crate) credits: Option<String>,
 }
 
@@ -78,8 +82,10 @@ pub(crate) struct BalanceLimits {
     /// The currency code.
     pub(crate) currency: String,
     /// The lowest available balance that a debit may leave.
+    #[schema(format = "decimal")]
     pub(crate) min_balance: Option<String>,
     /// The highest total balance that a transfer may leave.
+    #[schema(format = "decimal")]
     pub(crate) max_balance: Option<String>,
 }
 
@@ -310,15 +316,19 @@ pub(crate) struct PostingView {
     /// The currency code.
     pub(crate) currency: String,
     /// The amount: positive for a credit, negative for a debit or reservation.
+    #[schema(format = "decimal")]
     pub(crate) amount: String,
     /// The available balance after this posting. Absent in entries added by `include=all`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
     pub(crate) available: Option<String>,
     /// The reserved balance after this posting. Absent in entries added by `include=all`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
     pub(crate) withheld: Option<String>,
     /// The total balance after this posting. Present only in entries added by `include=all`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
     pub(crate) balance: Option<String>,
     /// The counterparty account, if any. For type `send`, it is in the other cluster.
     pub(crate) other_account: Option<String>,
@@ -519,6 +529,7 @@ pub(crate) struct LegView {
     /// The account.
     pub(crate) account: String,
     /// The amount: positive for a credit, negative for a debit.
+    #[schema(format = "decimal")]
     pub(crate) amount: String,
     /// The account's cluster, if different from this one.
     pub(crate) cluster: Option<String>,

@@ -5,7 +5,7 @@
 
 use super::executed::{Executed, ExecutedGroup, OpenedAccount};
 use super::groups;
-use super::requests::{KINDS, Unread};
+use super::requests::{KINDS, PartlyParsed};
 use super::schemas::Bulk;
 use super::writes::{self, Answer, Write};
 use crate::api::fields::Fields;
@@ -68,18 +68,12 @@ impl From<Result<Answer, Problem>> for BulkResult {
 
 /// Executes many requests to the ledger.
 #[utoipa::path(
-    post, path = "/v1/wallet/bulk", tag = "wallet", operation_id = "bulkTransfers", request_body = Bulk,
+    post, path = PATH, tag = "wallet", operation_id = "bulkTransfers", request_body = Bulk,
     responses(
         (status = 200, description = "each request has its own answer", body = BulkResults),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the batch has an Idempotency-Key, or more requests than the API key may send in a second", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the batch has an Idempotency-Key, or more requests than the API key may send in a second"),
+        (status = 503, description = "this node is catching up with the exchange; nothing was done"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn bulk(
     State(app): State<Arc<App>>,
@@ -88,10 +82,7 @@ pub(in crate::api) async fn bulk(
     body: Bytes,
 ) -> Result<Response, Problem> {
     groups::reject_key(&headers)?;
-    let mut fields = Fields::of_body(&body)?;
-    let requests = fields.objects("requests", &REQUESTS)?;
-    fields.finish()?;
-    let writes: Vec<_> = requests.into_iter().map(|request| read(&app, trader, request)).collect();
+    let writes = Fields::read_batch(&body, "requests", &REQUESTS, |request| read(&app, trader, request))?;
     let count = writes.iter().map(|write| write.as_ref().map_or(1, |write| write.requests().len())).sum();
     groups::count(&app, trader, "requests", count)?;
     let answers = writes::execute_in_order(&app, trader, &writes).await;
@@ -103,7 +94,7 @@ fn read(app: &App, trader: Trader, mut request: Fields) -> Result<Write, Problem
         request.finish()?;
         return groups::read(app, trader, group);
     }
-    let unread = Unread::of_item("requests", &KINDS, request)?;
+    let unread = PartlyParsed::of_item("requests", &KINDS, request)?;
     let spare = unread.id.unwrap_or_else(|| app.cl_ord_ids.next());
     unread.read(app, trader, spare).map(Write::Single)
 }

@@ -11,6 +11,7 @@ use super::lookup::find_transfer;
 use super::submit::{execute, send};
 use super::{owner_of, problems, requests};
 use crate::answered::AnsweredOrders;
+use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
@@ -41,6 +42,7 @@ pub(crate) struct SentTransfer {
     /// The credit account in the destination cluster.
     to_account: String,
     /// The amount, as a decimal string.
+    #[schema(format = "decimal")]
     amount: String,
     /// The currency code.
     currency: String,
@@ -90,12 +92,8 @@ pub(crate) struct SentTransfers {
     ),
     responses(
         (status = 200, description = "the transfers that are neither posted nor voided", body = SentTransfers),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn sent(
     State(app): State<Arc<App>>,
@@ -108,7 +106,7 @@ pub(in crate::api) async fn sent(
     fields.finish()?;
     let state = app.state();
     let owner = owner_of(&state, trader);
-    let own = state.wallet.sent.behind(after).filter(|sent| is_owned(&state, sent.via, owner));
+    let own = state.wallet.sent.sent_after(after).filter(|sent| is_owned(&state, sent.via, owner));
     let sent = own.filter_map(|transfer| SentTransfer::of(&state, transfer)).take(limit).collect();
     Ok(json(&SentTransfers { cluster: state.wallet.sent.cluster().to_owned(), sent }))
 }
@@ -127,16 +125,10 @@ pub(crate) struct VoidSent {
     params(("credit_id" = String, Path, description = "the transfer's `credit_id` from `GET /v1/wallet/sent`")),
     responses(
         (status = 200, description = "the transfer was posted, by this attempt or an earlier one", body = Executed),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "no money with this id is in flight"),
+        (status = 422, description = "rejected by the rules"),
+        errors::Malformed, errors::NotPermitted, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn post_sent(
     State(app): State<Arc<App>>,
@@ -154,18 +146,10 @@ pub(in crate::api) async fn post_sent(
     params(("credit_id" = String, Path, description = "the transfer's `credit_id` from `GET /v1/wallet/sent`")),
     responses(
         (status = 200, description = "the reserved money was released, by this attempt or an earlier one", body = Executed),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "no money with this id is in flight"),
+        (status = 422, description = "rejected by the rules"),
+        errors::NotPermitted, errors::Unreachable, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn void_sent(
     State(app): State<Arc<App>>,
@@ -247,17 +231,13 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
     params(("transaction_id" = String, Path, description = "the id of the request", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")),
     responses(
         (status = 200, description = "the request's outcome: `refused` unless it was already executed", body = TransferView),
-        (status = 400, description = "the id is invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the id was used for a request that is not a transfer", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "a request with this id is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
+        (status = 400, description = "the id is invalid"),
+        (status = 404, description = "the id was used for a request that is not a transfer"),
+        (status = 409, description = "a request with this id is in progress"),
+        (status = 422, description = "rejected by the rules"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it"),
+        errors::NotPermitted, errors::OutcomeUnknown,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn cancel(
     State(app): State<Arc<App>>,
@@ -268,7 +248,7 @@ pub(in crate::api) async fn cancel(
     read_body(&body)?.finish()?;
     let id = requests::id("transaction_id", &asked)?;
     use_up(&app, trader, id).await?;
-    if !AnsweredOrders::arrived(&app).await {
+    if !AnsweredOrders::wait_until_reflected(&app).await {
         let then = "this web node does not know the outcome of the request; retry later";
         return Err(Problem::not_current(&app.progress, app.clock.now(), then));
     }

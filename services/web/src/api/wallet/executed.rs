@@ -30,7 +30,7 @@ pub(crate) struct Executed {
     pub(crate) repeated: bool,
     /// The amount transferred or reserved. For a multi-leg transfer, the sum of the credits.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[schema(format = "decimal", value_type = Option<String>)]
     amount: Option<SmolStr>,
     /// The currency of `amount` and `balances`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -48,11 +48,11 @@ pub(crate) struct ResultingBalance {
     #[schema(value_type = String)]
     account: SmolStr,
     /// The amount available to spend.
-    #[schema(value_type = String)]
+    #[schema(format = "decimal", value_type = String)]
     available: SmolStr,
     /// The reserved amount. Absent for the `to_account` of a transfer or post, where it does not change.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[schema(format = "decimal", value_type = Option<String>)]
     withheld: Option<SmolStr>,
 }
 

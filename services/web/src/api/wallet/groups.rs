@@ -5,9 +5,10 @@
 //! group is idempotent.
 
 use super::executed::ExecutedGroup;
-use super::requests::{KINDS, Kind, Request, Unread};
-use super::schemas::{Group, WriteErrors};
+use super::requests::{KINDS, Kind, PartlyParsed, Request};
+use super::schemas::Group;
 use super::writes::{self, Answer, Write};
+use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
@@ -28,10 +29,9 @@ const OPERATIONS: &str = "operations";
     post, path = "/v1/wallet/groups", tag = "wallet", operation_id = "executeGroup", request_body = Group,
     responses(
         (status = 200, description = "the group was executed, by this attempt or an earlier one", body = ExecutedGroup),
-        (status = 404, description = "an operation refers to a request that this key's owner has not sent", body = Problem, content_type = "application/problem+json"),
-        WriteErrors,
+        (status = 404, description = "an operation refers to a request that this key's owner has not sent"),
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn execute(
     State(app): State<Arc<App>>,
@@ -70,10 +70,10 @@ pub(super) fn read(app: &App, trader: Trader, mut fields: Fields) -> Result<Writ
     let items = fields.objects(OPERATIONS, &(1..=MAX_OPERATIONS))?;
     fields.finish()?;
     let kinds: Vec<_> = KINDS.into_iter().filter(|(_, kind)| *kind != Kind::PostSent).collect();
-    let items = numbered(items, |_, item| Unread::of_item(OPERATIONS, &kinds, item))?;
+    let items = numbered(items, |_, item| PartlyParsed::of_item(OPERATIONS, &kinds, item))?;
     let first_id = items.iter().find_map(|item| item.id);
     let mut ids = BTreeSet::new();
-    let read = |number: usize, item: Unread| {
+    let read = |number: usize, item: PartlyParsed| {
         if first_id.is_none() && item.kind != Kind::Reverse {
             let detail =
                 "give at least one operation a transaction_id of its own, so that the group is executed once";

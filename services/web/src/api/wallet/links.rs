@@ -11,6 +11,7 @@ use super::lookup::find_request;
 use super::position::wait_for_position;
 use super::submit::submit;
 use super::{owner_of, requests};
+use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
@@ -41,9 +42,9 @@ use zerocopy::TryFromBytes;
 pub(in crate::api) const STEPS_PATH: &str = "/v1/wallet/links/steps";
 
 /// A view of the state that is restricted to one participant's accounts.
-struct Owned<'a>(&'a ExchangeState, ParticipantId);
+struct ParticipantView<'a>(&'a ExchangeState, ParticipantId);
 
-impl Owned<'_> {
+impl ParticipantView<'_> {
     /// The owner's account with this name.
     fn account(&self, name: AccountName) -> Option<AccountId> {
         let Self(state, owner) = *self;
@@ -55,7 +56,7 @@ impl Owned<'_> {
     }
 }
 
-impl Ledger for Owned<'_> {
+impl Ledger for ParticipantView<'_> {
     fn coordinators(&self) -> ParticipantId {
         self.1
     }
@@ -141,15 +142,9 @@ fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
     post, path = "/v1/wallet/links/poll", tag = "clusters", operation_id = "pollLinks", request_body = Poll,
     responses(
         (status = 200, description = "the links and open transfers, as of one log position", body = Listing),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "a field is missing, unknown or invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "a field is missing, unknown or invalid"),
+        errors::CatchingUp,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn poll(
     State(app): State<Arc<App>>,
@@ -167,10 +162,10 @@ pub(in crate::api) async fn poll(
     }
     // This POST is really a read, so wait until the state reflects all earlier responses (read your writes).
     // A caller that is repairing a link must see the effects of the steps that it has just executed.
-    crate::answered::AnsweredOrders::arrived(&app).await;
+    crate::answered::AnsweredOrders::wait_until_reflected(&app).await;
     let (mut listing, pages, details) = {
         let state = app.state();
-        let (owned, sent) = (Owned(&state, owner_of(&state, trader)), &state.wallet.sent);
+        let (owned, sent) = (ParticipantView(&state, owner_of(&state, trader)), &state.wallet.sent);
         let (mut partners, mut pages) = (Vec::new(), Vec::new());
         for partner in &asked {
             let has_position = partner.relies_on.is_some_and(|it| sent.links.has(it, state.place.outbound));
@@ -213,18 +208,12 @@ pub(in crate::api) async fn poll(
 
 /// Executes steps of transfers between clusters, and of repairs. Needs rules 6.
 #[utoipa::path(
-    post, path = "/v1/wallet/links/steps", tag = "clusters", operation_id = "executeLinkSteps", request_body = Steps,
+    post, path = STEPS_PATH, tag = "clusters", operation_id = "executeLinkSteps", request_body = Steps,
     responses(
         (status = 200, description = "each step has its own result", body = StepResults),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "a field is missing, unknown or invalid, or there are more steps than the key may send in a second", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "a field is missing, unknown or invalid, or there are more steps than the key may send in a second"),
+        (status = 503, description = "this node is catching up with the exchange; nothing was done"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn steps(
     State(app): State<Arc<App>>,
@@ -240,7 +229,7 @@ pub(in crate::api) async fn steps(
     trader.count(&app, steps.len() as u32 - 1)?;
     let prepared: Vec<_> = {
         let state = app.state();
-        let owned = Owned(&state, owner_of(&state, trader));
+        let owned = ParticipantView(&state, owner_of(&state, trader));
         steps.iter().map(|step| step.operation(&owned).and_then(|bytes| operation_of(&bytes))).collect()
     };
     let operations: Vec<_> = prepared.iter().flatten().cloned().collect();
@@ -314,7 +303,10 @@ fn used_id(
     let Some(first) = known.postings.first() else { return Ok(None) };
     let (is_credit, details) = {
         let state = app.state();
-        (is_paid(first) && Some(name_of(&state, first.account)) == via, DetailsLog::of(&state.history))
+        (
+            is_immediate_debit(first) && Some(name_of(&state, first.account)) == via,
+            DetailsLog::of(&state.history),
+        )
     };
     let rejection = RejectReason::try_read_from_bytes(&[first.reason])
         .ok()
@@ -324,7 +316,7 @@ fn used_id(
 }
 
 /// Whether the posting is the debit side of an immediate transfer.
-fn is_paid(posting: &Posting) -> bool {
+fn is_immediate_debit(posting: &Posting) -> bool {
     posting.kind == PostingKind::Transfer && { posting.amount } < Money(0)
 }
 
@@ -379,12 +371,8 @@ fn posted_entry(
     ),
     responses(
         (status = 200, description = "the oldest first; none if this key's owner has no such account", body = Entries),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange, or lacks history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange, or lacks history: see Retry-After"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn entries(
     State(app): State<Arc<App>>,
@@ -397,7 +385,7 @@ pub(in crate::api) async fn entries(
     fields.finish()?;
     let (via, position, log, details) = {
         let state = app.state();
-        let owned = Owned(&state, owner_of(&state, trader));
+        let owned = ParticipantView(&state, owner_of(&state, trader));
         let Some(via) = AccountName::of_cluster(&cluster).ok().and_then(|name| owned.account(name)) else {
             return Ok(json(&Entries { position: owned.position(), listed: after, ..Entries::default() }));
         };
@@ -407,7 +395,7 @@ pub(in crate::api) async fn entries(
         .map_err(|error| history_unavailable(&error))?;
     let (mut entries, mut logs) = (Vec::new(), BTreeMap::new());
     for posting in page.postings.iter().filter(|posting| { posting.account } == via) {
-        if is_paid(posting) {
+        if is_immediate_debit(posting) {
             entries.push(paid_entry(&app, posting, &details)?);
         } else if posting.kind == PostingKind::Post && { posting.amount } > Money(0) {
             entries.extend(posted_entry(&app, posting, &details, &mut logs)?);

@@ -134,14 +134,14 @@ pub(super) fn find_with_position(
 
 /// Finds the original postings of retried requests. When a whole batch is retried, its original postings are
 /// consecutive, so the record after the previous match is tried first, and the index only if that fails.
-pub(super) struct Repetitions {
+pub(super) struct RetryLookup {
     owner: ParticipantId,
     log: LogView<Posting>,
     /// The record number that follows the last match.
     next: Cell<Option<u64>>,
 }
 
-impl Repetitions {
+impl RetryLookup {
     /// Creates a lookup over the postings that the state has at this moment.
     pub(super) fn new(app: &App, trader: Trader) -> Self {
         let state = app.state();

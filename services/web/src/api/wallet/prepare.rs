@@ -5,7 +5,7 @@
 //! state may lag, so the caller catches up and retries before it reports such a request as unknown.
 
 use super::lookup::{KnownTransfer, find_transfer};
-use super::requests::{self, HoldEnd, Reference, Request, Reversal};
+use super::requests::{self, PostOrVoid, Reference, Request, Reversal};
 use super::{problems, submit};
 use crate::api::guard::Trader;
 use crate::api::history_unavailable;
@@ -59,10 +59,10 @@ pub(super) fn find_hold(
 fn end_hold(
     app: &App,
     trader: Trader,
-    end: &HoldEnd,
+    end: &PostOrVoid,
     before: &[OwnedOperation],
 ) -> Result<OwnedOperation, Problem> {
-    let HoldEnd { id, hold, action, .. } = *end;
+    let PostOrVoid { id, hold, action, .. } = *end;
     let mut amount = Money(0);
     if let Some(text) = &end.amount {
         let in_group = before.iter().find_map(|operation| match operation.get().action {

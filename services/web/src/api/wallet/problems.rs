@@ -57,7 +57,7 @@ pub(super) fn of(reason: RejectReason) -> Problem {
         R::IdUnchecked => {
             let detail = "the exchange could not compare the transaction_id with the oldest ones: nothing was done, try again";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
-                .later(Nanos::SECOND)
+                .with_retry_after(Nanos::SECOND)
         }
         other => refusals::of(other, None),
     }
@@ -113,7 +113,8 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
         ),
         Some(D::OverQuota) => {
             let text = "this key's owner has sent too much, or an earlier request of its batch was rejected: nothing was done, try again later";
-            return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text).later(Nanos::SECOND);
+            return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text)
+                .with_retry_after(Nanos::SECOND);
         }
         _ => return of(reason),
     };

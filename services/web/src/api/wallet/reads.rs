@@ -10,6 +10,7 @@ use super::position::{
     wait_for_time, with_position,
 };
 use super::{find_own_account, owner_of, problems, requests};
+use crate::api::errors;
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
@@ -35,12 +36,12 @@ pub(super) async fn read_files<T: Send + 'static>(
 
 /// A point in the past: just after a log position, or at the end of a millisecond.
 #[derive(Clone, Copy, Debug)]
-struct Moment {
+struct PastPoint {
     seq: Option<Outbound>,
     end: Option<Nanos>,
 }
 
-impl Moment {
+impl PastPoint {
     /// Reads the parameters `at` and `seq`. `None` means that the client wants the current balances.
     fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
         let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
@@ -69,7 +70,7 @@ impl Moment {
             let Some(first) = accounts.first() else { return Ok((Vec::new(), position)) };
             let chains: Vec<_> =
                 accounts.iter().map(|account| state.wallet.accounts.chains(*account)).collect();
-            (past_of(&state, *first)?, chains, position)
+            (posting_history(&state, *first)?, chains, position)
         };
         let end = self.end.unwrap_or(Nanos(u64::MAX));
         let balances = move |chains| {
@@ -112,13 +113,9 @@ async fn catch_up_for(app: &App, trader: Trader, name: Option<&String>) -> Resul
     ),
     responses(
         (status = 200, description = "the newest first", body = WalletAccounts, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 422, description = "the time is invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the time is invalid"),
+        errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn accounts(
     State(app): State<Arc<App>>,
@@ -129,7 +126,7 @@ pub(in crate::api) async fn accounts(
     let limit = PageSize::limit(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
     let prefix = fields.text("prefix")?.unwrap_or_default();
-    let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
+    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;
     if let Some(moment) = moment {
@@ -198,14 +195,9 @@ async fn find_accounts(
     ),
     responses(
         (status = 200, description = "the account", body = WalletAccount, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the key's owner has no such account", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "an invalid time, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "an invalid time, or an account whose past is in /v1/movement"),
+        errors::UnknownAccount, errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn account(
     State(app): State<Arc<App>>,
@@ -214,7 +206,7 @@ pub(in crate::api) async fn account(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
+    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;
     catch_up_for(&app, trader, Some(&name)).await?;
@@ -236,7 +228,7 @@ pub(in crate::api) async fn account(
 }
 
 /// The posting history of a client-opened account. Fails for a configured account.
-fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Problem> {
+fn posting_history(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Problem> {
     let owner = state.wallet.accounts.owner_of(account).ok_or_else(|| {
         let detail = "this account can trade: GET /v1/movement has every change of its money";
         Problem::rule("account", Code::InvalidField, detail)
@@ -259,14 +251,9 @@ fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Pro
     ),
     responses(
         (status = 200, description = "the newest first", content((Postings = "application/json"), (String = "text/csv")), headers(("Lockstep-Next" = String, description = "the next page's cursor, if a CSV response has more pages"), ("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the key's owner has no such account", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "invalid times, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "invalid times, or an account whose past is in /v1/movement"),
+        errors::UnknownAccount, errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn history(
     State(app): State<Arc<App>>,
@@ -285,7 +272,7 @@ pub(in crate::api) async fn history(
     let (past, moved_to, position) = {
         let state = app.state();
         let account = own_account(&state, trader, &name)?;
-        (past_of(&state, account)?, state.wallet.accounts.moved_to(account), state.place.outbound)
+        (posting_history(&state, account)?, state.wallet.accounts.moved_to(account), state.place.outbound)
     };
     let (postings, next) = read_files(move || {
         let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
@@ -323,16 +310,10 @@ pub(in crate::api) async fn history(
     ),
     responses(
         (status = 200, description = "oldest first; pass `next` as `after`, even if the page is empty", body = Postings, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 404, description = "the key's owner has no such account", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "the position was lost in a restore", body = Problem, content_type = "application/problem+json"),
-        (status = 410, description = "some of these postings are no longer kept", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the position was lost in a restore"),
+        (status = 410, description = "some of these postings are no longer kept"),
+        errors::UnknownAccount, errors::InvalidTimes, errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn postings(
     State(app): State<Arc<App>>,
@@ -390,13 +371,9 @@ pub(in crate::api) async fn postings(
     params(("transaction_id" = String, Path, description = "the id of the request"), Freshness),
     responses(
         (status = 200, description = "the request", body = TransferView, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "this key's owner has sent no request with this id", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "this key's owner has sent no request with this id"),
+        errors::Malformed, errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn transfer(
     State(app): State<Arc<App>>,
@@ -432,13 +409,8 @@ pub(in crate::api) async fn transfer(
     ),
     responses(
         (status = 200, description = "the newest first; `next` may follow an empty page", body = Holds, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
-        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the key's owner has no such account", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        errors::UnknownAccount, errors::PositionNotReached,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn holds(
     State(app): State<Arc<App>>,

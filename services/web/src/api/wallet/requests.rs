@@ -58,7 +58,7 @@ pub(super) const KINDS: [(&str, Kind); 11] = [
 /// A parsed ledger request. Posts, voids and reversals may need a lookup before they become operations.
 pub(super) enum Request {
     Ready(OwnedOperation),
-    EndHold(HoldEnd),
+    EndHold(PostOrVoid),
     Reverse(Reversal),
 }
 
@@ -68,7 +68,9 @@ impl Request {
     pub(super) fn shown_string(&self) -> SmolStr {
         let attached = match self {
             Self::Ready(operation) => operation.get().attachments,
-            Self::EndHold(HoldEnd { strings, .. }) | Self::Reverse(Reversal { strings, .. }) => strings.get(),
+            Self::EndHold(PostOrVoid { strings, .. }) | Self::Reverse(Reversal { strings, .. }) => {
+                strings.get()
+            }
         };
         SmolStr::new(&*attached.string_of(self.shown_id()))
     }
@@ -85,7 +87,7 @@ impl Request {
 }
 
 /// A post or void.
-pub(super) struct HoldEnd {
+pub(super) struct PostOrVoid {
     pub(super) id: ClOrdId,
     /// Whether the client gave this post or void an id of its own. If so, only a request with that id counts
     /// as an earlier attempt. Otherwise, any request that resolved the hold in the same way does.
@@ -140,7 +142,7 @@ impl Details {
 }
 
 /// A partly parsed request: only its kind and the client's id have been read.
-pub(super) struct Unread {
+pub(super) struct PartlyParsed {
     pub(super) kind: Kind,
     pub(super) id: Option<ClOrdId>,
     fields: Fields,
@@ -148,7 +150,7 @@ pub(super) struct Unread {
     strings: AttachmentBuffer,
 }
 
-impl Unread {
+impl PartlyParsed {
     /// Reads the request's id from `transaction_id` or the Idempotency-Key header. If both are given, they
     /// must match.
     pub(super) fn new(kind: Kind, headers: &HeaderMap, mut fields: Fields) -> Result<Self, Problem> {
@@ -211,7 +213,7 @@ impl Unread {
         };
         let request = match self.read_keys(app, trader, spare)? {
             Request::Ready(operation) => Request::Ready(operation.with_strings(&strings)),
-            Request::EndHold(end) => Request::EndHold(HoldEnd { strings: strings.clone(), ..end }),
+            Request::EndHold(end) => Request::EndHold(PostOrVoid { strings: strings.clone(), ..end }),
             Request::Reverse(reversal) => Request::Reverse(Reversal { strings: strings.clone(), ..reversal }),
         };
         if needs_strings(&request) && !app.state().has_rules_6() {
@@ -463,7 +465,7 @@ fn hold_end(
     // Consume the unused id field, which may be present as null, so that it is not reported as unknown.
     fields.text("hold_id").and(fields.text(TRANSACTION_ID))?;
     fields.finish()?;
-    Ok(Request::EndHold(HoldEnd {
+    Ok(Request::EndHold(PostOrVoid {
         id,
         has_own_id,
         hold: hold?,

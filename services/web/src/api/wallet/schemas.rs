@@ -4,8 +4,7 @@ use super::answers::StatusName;
 use crate::api::fields::Time;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use utoipa::openapi::{Content, Ref, RefOr, Response, ResponseBuilder};
-use utoipa::{IntoResponses, ToSchema};
+use utoipa::ToSchema;
 
 /// A new account.
 #[derive(Serialize, ToSchema)]
@@ -36,7 +35,7 @@ pub(crate) struct BalanceTransfer {
     #[schema(pattern = "^[ -~]{1,20}$", example = "frankfurt")]
     to_cluster: Option<String>,
     /// The amount, as a positive decimal string.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
+    #[schema(format = "decimal", pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
     amount: String,
     /// The currency code.
     #[schema(example = "USD")]
@@ -73,7 +72,7 @@ pub(crate) struct NewHold {
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "bob")]
     to_account: String,
     /// The amount, as a positive decimal string.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
+    #[schema(format = "decimal", pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
     amount: String,
     /// The currency code.
     #[schema(example = "USD")]
@@ -139,7 +138,7 @@ pub(crate) struct Leg {
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     account: String,
     /// The amount: positive for a credit, negative for a debit.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-12.50")]
+    #[schema(format = "decimal", pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-12.50")]
     amount: String,
 }
 
@@ -148,7 +147,7 @@ pub(crate) struct Leg {
 #[serde(deny_unknown_fields)]
 pub(crate) struct PostHold {
     /// The amount to post; the rest is released. Default: the full hold.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
     amount: Option<String>,
     /// The request's id, used as its idempotency key.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
@@ -175,7 +174,7 @@ pub(crate) struct PostOf {
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     hold_id: Option<String>,
     /// The amount to post; the rest is released. Default: the full hold.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
+    #[schema(format = "decimal", pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
     amount: Option<String>,
 }
 
@@ -268,11 +267,11 @@ pub(crate) struct NewLimits {
     currency: String,
     /// The lowest available balance that a debit may leave. A negative value is a credit limit. Default:
     /// zero.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
+    #[schema(format = "decimal", pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
     min_balance: Option<String>,
     /// The highest balance that a transfer may leave, counting incoming and outgoing holds. Default: no
     /// limit.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
+    #[schema(format = "decimal", pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The request's id, used as its idempotency key.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
@@ -291,11 +290,11 @@ pub(crate) struct LimitsOf {
     currency: String,
     /// The lowest available balance that a debit may leave. A negative value is a credit limit. Default:
     /// zero.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
+    #[schema(format = "decimal", pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
     min_balance: Option<String>,
     /// The highest balance that a transfer may leave, counting incoming and outgoing holds. Default: no
     /// limit.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
+    #[schema(format = "decimal", pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The request's id, used as its idempotency key.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
@@ -407,34 +406,4 @@ pub(crate) struct BulkRequest {
 pub(crate) struct PostSentOf {
     /// The transfer's `credit_id` from `GET /v1/wallet/sent`.
     credit_id: String,
-}
-
-/// The errors that any request which changes the ledger can get.
-pub(crate) struct WriteErrors;
-
-impl IntoResponses for WriteErrors {
-    fn responses() -> BTreeMap<String, RefOr<Response>> {
-        let errors = [
-            (400, "malformed"),
-            (401, "without a valid key"),
-            (403, "a debit account, or one that is changed, is not this key's, or the key may not do it"),
-            (408, "the body did not arrive in time"),
-            (409, "a request with this id is in progress, or the state does not allow it"),
-            (413, "the body is too long"),
-            (422, "rejected by the rules, or the id was used for another request"),
-            (429, "too many requests: see Retry-After"),
-            (
-                503,
-                "the exchange cannot be reached, or this node is catching up with it: retry with the same id",
-            ),
-            (504, "timed out with an unknown outcome: retry with the same id"),
-        ];
-        let response = |(status, description): (u16, &str)| {
-            let content = Content::new(Some(Ref::from_schema_name("Problem")));
-            let response =
-                ResponseBuilder::new().description(description).content("application/problem+json", content);
-            (status.to_string(), response.into())
-        };
-        errors.into_iter().map(response).collect()
-    }
 }

@@ -3,9 +3,10 @@
 
 use super::executed::{Executed, OpenedAccount};
 use super::problems;
-use super::requests::{self, Kind, Unread};
-use super::schemas::{self, WriteErrors};
+use super::requests::{self, Kind, PartlyParsed};
+use super::schemas::{self};
 use super::writes::{self, Answer, Write};
+use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::Problem;
@@ -24,7 +25,7 @@ async fn execute(
     headers: &HeaderMap,
     fields: Fields,
 ) -> Result<Answer, Problem> {
-    let request = Unread::new(kind, headers, fields)?.read(app, trader, app.cl_ord_ids.next())?;
+    let request = PartlyParsed::new(kind, headers, fields)?.read(app, trader, app.cl_ord_ids.next())?;
     writes::execute_one(app, trader, Write::Single(request)).await
 }
 
@@ -55,7 +56,7 @@ async fn end_hold(
         .ok()
         .flatten()
         .filter(|key| ClOrdId::key_of(hold.as_bytes()) != Ok(*key));
-    let request = Unread::new(kind, headers, optional_body(body)?.with("hold_id", hold)?)?;
+    let request = PartlyParsed::new(kind, headers, optional_body(body)?.with("hold_id", hold)?)?;
     let request = request.read(app, trader, key.unwrap_or_else(|| app.cl_ord_ids.next()))?;
     writes::execute_one(app, trader, Write::Single(request)).await
 }
@@ -66,10 +67,9 @@ async fn end_hold(
     responses(
         (status = 200, description = "the key's owner already has this account", body = OpenedAccount),
         (status = 201, description = "the account was opened", body = OpenedAccount),
-        WriteErrors,
-        (status = 409, description = "the name is taken", body = Problem, content_type = "application/problem+json"),
+        errors::OfLedgerWrite,
+        (status = 409, description = "the name is taken"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn open(
     State(app): State<Arc<App>>,
@@ -89,9 +89,8 @@ pub(in crate::api) async fn open(
     responses(
         (status = 200, description = "the transfer was executed, by this attempt or an earlier one; or the other cluster rejected it (`failed`)", body = Executed),
         (status = 202, description = "the money is in flight to the other cluster (`pending`)", body = Executed),
-        WriteErrors,
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn balance_transfer(
     State(app): State<Arc<App>>,
@@ -110,9 +109,8 @@ pub(in crate::api) async fn balance_transfer(
     ),
     responses(
         (status = 200, description = "the request was executed, by this attempt or an earlier one", body = Executed),
-        WriteErrors,
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn transfer_legs(
     State(app): State<Arc<App>>,
@@ -131,9 +129,8 @@ pub(in crate::api) async fn transfer_legs(
     ),
     responses(
         (status = 200, description = "the request was executed, by this attempt or an earlier one", body = Executed),
-        WriteErrors,
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn hold(
     State(app): State<Arc<App>>,
@@ -153,11 +150,10 @@ pub(in crate::api) async fn hold(
     ),
     responses(
         (status = 200, description = "the hold was posted with this amount, by this attempt or an earlier one", body = Executed),
-        (status = 404, description = "the key's owner has no such hold", body = Problem, content_type = "application/problem+json"),
-        WriteErrors,
-        (status = 409, description = "the hold was voided, has expired, or was posted with another amount or under another id", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "the key's owner has no such hold"),
+        errors::OfLedgerWrite,
+        (status = 409, description = "the hold was voided, has expired, or was posted with another amount or under another id"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn post_hold(
     State(app): State<Arc<App>>,
@@ -178,11 +174,10 @@ pub(in crate::api) async fn post_hold(
     ),
     responses(
         (status = 200, description = "the reserved money was released, by this attempt or an earlier one", body = Executed),
-        (status = 404, description = "the key's owner has no such hold", body = Problem, content_type = "application/problem+json"),
-        WriteErrors,
-        (status = 409, description = "the hold was posted, has expired, or was voided under another id", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "the key's owner has no such hold"),
+        errors::OfLedgerWrite,
+        (status = 409, description = "the hold was posted, has expired, or was voided under another id"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn void_hold(
     State(app): State<Arc<App>>,
@@ -202,11 +197,10 @@ pub(in crate::api) async fn void_hold(
     ),
     responses(
         (status = 200, description = "the transfer was reversed, by this attempt or an earlier one", body = Executed),
-        (status = 404, description = "this key's owner has sent no request with this id", body = Problem, content_type = "application/problem+json"),
-        WriteErrors,
-        (status = 409, description = "the original moved no money in this cluster, or was reversed by another request", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "this key's owner has sent no request with this id"),
+        errors::OfLedgerWrite,
+        (status = 409, description = "the original moved no money in this cluster, or was reversed by another request"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn reverse(
     State(app): State<Arc<App>>,
@@ -228,10 +222,9 @@ pub(in crate::api) async fn reverse(
     ),
     responses(
         (status = 200, description = "the request was executed, by this attempt or an earlier one", body = Executed),
-        WriteErrors,
-        (status = 409, description = "the account has money or open holds, so it cannot be closed", body = Problem, content_type = "application/problem+json"),
+        errors::OfLedgerWrite,
+        (status = 409, description = "the account has money or open holds, so it cannot be closed"),
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn set_status(
     State(app): State<Arc<App>>,
@@ -252,9 +245,8 @@ pub(in crate::api) async fn set_status(
     ),
     responses(
         (status = 200, description = "the request was executed, by this attempt or an earlier one", body = Executed),
-        WriteErrors,
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn set_limits(
     State(app): State<Arc<App>>,
@@ -275,9 +267,8 @@ pub(in crate::api) async fn set_limits(
     ),
     responses(
         (status = 200, description = "the request was executed, by this attempt or an earlier one", body = Executed),
-        WriteErrors,
+        errors::OfLedgerWrite,
     ),
-    security(("key" = []))
 )]
 pub(in crate::api) async fn set_metadata(
     State(app): State<Arc<App>>,

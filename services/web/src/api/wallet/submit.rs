@@ -5,7 +5,7 @@
 //! For retries, account openings and some rejections, `Checker` waits for the events and completes the report
 //! from the state.
 
-use super::lookup::{Repetitions, find_transfer};
+use super::lookup::{RetryLookup, find_transfer};
 use super::{problems, repeats};
 use crate::answered::AnsweredOrders;
 use crate::api::guard::Trader;
@@ -135,7 +135,7 @@ fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<
         LedgerOutcome::Reported(report) => *report,
         LedgerOutcome::GatewayRejected { reason, retryable: true } => {
             let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason);
-            return Err(problem.later(Nanos::SECOND));
+            return Err(problem.with_retry_after(Nanos::SECOND));
         }
         LedgerOutcome::GatewayRejected { reason, retryable: false } => {
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, reason));
@@ -200,7 +200,7 @@ pub(super) struct Checker<'a> {
     pub(super) trader: Trader,
     /// Whether the state is known to include the reports' events.
     has_events: bool,
-    repetitions: OnceCell<Repetitions>,
+    repetitions: OnceCell<RetryLookup>,
 }
 
 impl<'a> Checker<'a> {
@@ -215,7 +215,7 @@ impl<'a> Checker<'a> {
             let state = app.state();
             reports.into_iter().any(|(operation, report)| reads_state(&state, operation, report))
         };
-        let has_events = reads_state && AnsweredOrders::arrived(app).await;
+        let has_events = reads_state && AnsweredOrders::wait_until_reflected(app).await;
         Self { app, trader, has_events, repetitions: OnceCell::new() }
     }
 
@@ -254,7 +254,7 @@ impl<'a> Checker<'a> {
             LedgerResult::Repeated => {
                 let currency = named_currency(operation).and_then(|id| currency(&self.app.state(), id));
                 report.currency = currency.map(|currency| currency.code);
-                let repetitions = self.repetitions.get_or_init(|| Repetitions::new(self.app, self.trader));
+                let repetitions = self.repetitions.get_or_init(|| RetryLookup::new(self.app, self.trader));
                 if let Some(known) = repetitions.find(self.app, operation.id(), report.fingerprint)? {
                     repeats::fill(self.app, &known, report);
                 }

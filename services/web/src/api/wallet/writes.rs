@@ -116,7 +116,8 @@ pub(super) async fn execute_in_order(
 fn not_sent() -> Problem {
     let detail =
         "a request before it in the batch was rejected, or has taken too long; this one was not sent";
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail).later(Nanos::SECOND)
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
+        .with_retry_after(Nanos::SECOND)
 }
 
 /// The progress of executing one HTTP request's writes.
@@ -161,7 +162,7 @@ impl<'a> Run<'a> {
         }
         match chain {
             _ if self.is_stopped => {}
-            Ok(chain) => match self.ended_before(write, &chain) {
+            Ok(chain) => match self.respond_if_hold_resolved(write, &chain) {
                 Some(answer) => self.answers[place] = Some(answer),
                 None => {
                     self.queued.push((place, write));
@@ -185,7 +186,7 @@ impl<'a> Run<'a> {
     }
 
     async fn catch_up(&mut self) -> Result<(), Problem> {
-        if !self.has_caught_up || !AnsweredOrders::arrived(self.app).await {
+        if !self.has_caught_up || !AnsweredOrders::wait_until_reflected(self.app).await {
             catch_up(self.app, self.trader).await?;
             self.has_caught_up = true;
         }
@@ -213,7 +214,11 @@ impl<'a> Run<'a> {
     /// Handles a post or void that has no idempotency key and whose hold is already resolved. A hold is
     /// resolved only once, so the request counts as a retry if it asks for the same result, and fails
     /// otherwise. Returns `None` for any other write.
-    fn ended_before(&self, write: &Write, chain: &[OwnedOperation]) -> Option<Result<Answer, Problem>> {
+    fn respond_if_hold_resolved(
+        &self,
+        write: &Write,
+        chain: &[OwnedOperation],
+    ) -> Option<Result<Answer, Problem>> {
         let (Write::Single(Request::EndHold(end)), [operation]) = (write, chain) else { return None };
         let Action::Resolve(asked) = operation.get().action else { return None };
         match prepare::same_end(self.app, self.trader, asked) {
@@ -295,11 +300,11 @@ impl<'a> Run<'a> {
                 // The engine gives the same rejection for a hold that never existed and one that is already
                 // resolved. This lookup is made only for its error, which tells the two apart.
                 prepare::same_end(self.app, self.trader, asked)?;
-                return self.ended_before(write, chain).unwrap_or(Err(problem));
+                return self.respond_if_hold_resolved(write, chain).unwrap_or(Err(problem));
             }
             (Action::Remit(_), checked) => {
                 let executed = executed(checked?);
-                let transfer = if executed.repeated { self.sent_before(id)? } else { None };
+                let transfer = if executed.repeated { self.status_of_earlier_transfer(id)? } else { None };
                 executed.sent(transfer)
             }
             (Action::ResolveSent(_), checked) => executed(&clusters::resolved(checked.cloned())?),
@@ -334,7 +339,7 @@ impl<'a> Run<'a> {
     }
 
     /// The current status of an earlier cross-cluster transfer, if its event has reached this node.
-    fn sent_before(&self, id: ClOrdId) -> Result<Option<TransferView>, Problem> {
+    fn status_of_earlier_transfer(&self, id: ClOrdId) -> Result<Option<TransferView>, Problem> {
         let known = find_transfer(self.app, self.trader, id)?;
         let state = self.app.state();
         Ok(known.and_then(|known| TransferView::of(&state, &known.postings, known.end.as_ref())))

@@ -1,0 +1,103 @@
+//! Large mass cancels, which are reported in slices.
+
+use exchange::{Limits, StateMachine};
+use test_exchange::pair::OwnedCommand;
+use test_exchange::support::{
+    ALICE, BOB, GATEWAY, INCARNATION, LIMITS, TestVenue, cancel, lines, mass_cancel, mass_cancel_for, order,
+    replace, venue_with_limits, with_terms,
+};
+use wire::command::{MassScope, Phase, PostOnly, Side, Tick};
+use wire::extra::NextSlice;
+use wire::{Nanos, Seq};
+
+/// A venue with slices of four orders, in which Alice has bid 100 - 5n with her order `a{n}`, for n up to 9. She has
+/// cancelled them all, and the first four are reported.
+fn cancelling() -> TestVenue {
+    let mut venue = venue_with_limits(Limits { resting_orders: 100, ..LIMITS }, |_| {});
+    (0..10).for_each(|n| _ = venue.send(&order(ALICE, &format!("a{n}"), Side::Buy, 10, 100 - 5 * n)));
+    assert_eq!(venue.run(&mass_cancel(ALICE, "all", MassScope::Session)), cancelled(0..4));
+    venue
+}
+
+fn cancelled(numbers: impl IntoIterator<Item = u32>) -> Vec<String> {
+    numbers.into_iter().map(|n| format!("a{n} Cancelled: MassCancel")).collect()
+}
+
+fn next_slice(venue: &mut TestVenue, after: Seq) -> Vec<String> {
+    let frame = OwnedCommand::extra(&NextSlice { after }).stamp(&mut venue.log, GATEWAY, INCARNATION);
+    lines(&venue.apply(&frame))
+}
+
+fn after_timeout(venue: &mut TestVenue) -> Vec<String> {
+    venue.log.now = venue.log.now.saturating_add(Nanos::SECOND);
+    venue.run(&Tick {})
+}
+
+#[test]
+fn each_request_gets_one_slice_and_the_result_comes_last() {
+    let mut venue = cancelling();
+    let first = venue.log.last.seq;
+    assert_eq!(venue.run(&order(BOB, "b", Side::Sell, 10, 105)), ["b accepted"]);
+    assert_eq!(next_slice(&mut venue, first), cancelled(4..8));
+    let second = venue.log.last.seq;
+    assert!(next_slice(&mut venue, first).is_empty(), "another gateway asks for the same slice");
+    assert_eq!(
+        next_slice(&mut venue, second),
+        [cancelled(8..10), vec!["all: 10 cancelled".to_owned()]].concat()
+    );
+    assert!(venue.depth(Side::Buy).is_empty());
+}
+
+#[test]
+fn an_order_first_reports_only_the_cancellations_that_it_would_meet() {
+    let mut venue = cancelling();
+    let post_only = with_terms(order(BOB, "b", Side::Sell, 10, 75), |terms| terms.post_only = PostOnly::Yes);
+    assert_eq!(venue.run(&post_only), [cancelled(4..6), vec!["b accepted".to_owned()]].concat());
+    assert_eq!(venue.run(&replace(BOB, "c", "b", Side::Sell, 10, 70))[..1], cancelled([6]));
+    assert_eq!(
+        venue.run(&cancel(ALICE, "x", "a9", Side::Buy)),
+        ["a9 Cancelled: MassCancel", "x refused: TooLate"]
+    );
+    assert_eq!(after_timeout(&mut venue), [cancelled(7..9), vec!["all: 10 cancelled".to_owned()]].concat());
+    venue.audit();
+}
+
+#[test]
+fn a_second_mass_cancel_counts_no_order_twice_and_is_answered_after_the_first() {
+    let mut venue = cancelling();
+    venue.send(&order(ALICE, "new", Side::Buy, 10, 50));
+    assert!(venue.run(&mass_cancel_for(MassScope::Everything, 0)).is_empty());
+    assert_eq!(after_timeout(&mut venue), cancelled(4..8));
+    assert_eq!(
+        after_timeout(&mut venue)[2..],
+        ["all: 10 cancelled", "new Cancelled: Operator", "1 cancelled for others"]
+    );
+}
+
+#[test]
+fn the_close_and_the_end_of_the_day_leave_nothing_pending() {
+    let mut venue = cancelling();
+    assert_eq!(venue.phase(Phase::Closed)[..6], cancelled(4..10));
+    assert_eq!(venue.end_day()[0], "all: 10 cancelled");
+}
+
+#[test]
+fn a_snapshot_has_the_remaining_slices() {
+    let mut venue = cancelling();
+    venue.send(&cancel(ALICE, "x", "a5", Side::Buy));
+    venue.send(&mass_cancel_for(MassScope::Everything, 0));
+    let (mut bytes, mut original) = (Vec::new(), venue.replica.machine().clone());
+    original.snapshot(&mut bytes).unwrap();
+    let empty = exchange::Exchange::new(Limits { resting_orders: 100, ..LIMITS }).unwrap();
+    let mut restored = empty.restore(&mut &bytes[..]).unwrap();
+    for expected in [4, 3] {
+        venue.log.now = venue.log.now.saturating_add(Nanos::SECOND);
+        let tick = venue.log.stamp(GATEWAY, INCARNATION, &Tick {});
+        let [events, again] = [&mut original, &mut restored].map(|exchange| {
+            let mut sink = exchange::EventSink::with_capacity(8);
+            test_exchange::support::execute(exchange, &wire::Frame::read(&tick).unwrap(), &mut sink);
+            sink.iter().map(<[u8]>::to_vec).collect::<Vec<_>>()
+        });
+        assert_eq!((events.len(), &events), (expected, &again));
+    }
+}

@@ -1,0 +1,104 @@
+//! A journal with plain and packed segments gives every reader the messages as they were sent.
+
+use crate::support::*;
+use journal::{History, Journal, JournalError, Sealing, SegmentScrub, Stream, Tail, read_seals};
+use std::path::Path;
+use wire::{Frame, Position};
+
+const RECORDS: u64 = 300;
+
+/// A journal whose first segment is plain, and whose others are packed.
+fn mixed(dir: &Path, stream: Stream, messages: &[Vec<u8>]) -> Journal {
+    let (mut journal, _) = open(dir, stream);
+    journal.start_packing();
+    append_all(&mut journal, messages);
+    journal
+}
+
+fn padded(messages: &[Vec<u8>]) -> Vec<u8> {
+    messages
+        .iter()
+        .flat_map(|message| [message, &[0; 7][..message.len().wrapping_neg() % 8]].concat())
+        .collect()
+}
+
+fn versions(dir: &Path) -> Vec<u8> {
+    segments(dir).iter().map(|path| std::fs::read(path).unwrap()[8]).collect()
+}
+
+#[test]
+fn packing_starts_with_the_next_segment_and_goes_on_after_a_restart() {
+    let (dir, messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(RECORDS));
+    drop(mixed(dir.path(), Stream::Frames, &messages[..100]));
+    let (mut journal, _) = open(dir.path(), Stream::Frames);
+    append_all(&mut journal, &messages[100..]);
+    assert!(contents(&journal) == messages);
+    assert!(matches!(versions(dir.path())[..], [1, 2, 2, .., 2]));
+    assert!(journal.bytes() < padded(&messages).len() as u64 * 4 / 5);
+}
+
+#[test]
+fn every_reader_starts_at_any_number() {
+    let (dir, messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(RECORDS));
+    let journal = mixed(dir.path(), Stream::Frames, &messages);
+    let mut before = Position::GENESIS;
+    for (at, number) in (0..).zip(1..=RECORDS) {
+        assert_eq!(
+            (journal.get(number), journal.position_of(number - 1)),
+            (Some(&messages[at][..]), Some(before))
+        );
+        let mut history = History::open(dir.path(), before, journal.last_position()).unwrap();
+        let fetched = std::iter::from_fn(|| history.next_piece().unwrap().map(<[u8]>::to_vec));
+        assert!(fetched.flatten().eq(padded(&messages[at..])), "from {number}");
+        let mut tail = Tail::open(dir.path(), Stream::Frames, number).unwrap();
+        let followed =
+            std::iter::from_fn(|| Some(tail.next_piece().unwrap().to_vec()).filter(|it| !it.is_empty()));
+        assert!(followed.flatten().eq(padded(&messages[at..])), "from {number}");
+        before = Frame::read(&messages[at]).unwrap().position();
+    }
+}
+
+#[test]
+fn a_journal_is_truncated_at_any_number_and_gets_the_seals_of_its_new_messages() {
+    for kept in (0..RECORDS).step_by(7) {
+        let (dir, mut messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(RECORDS));
+        let mut journal = mixed(dir.path(), Stream::Frames, &messages);
+        assert!(contents(&journal) == messages);
+        journal.truncate_after(kept).unwrap();
+        messages.truncate(kept as usize);
+        messages.extend(Stamper { last: journal.last_position(), epoch: wire::Epoch(2) }.many(150));
+        append_all(&mut journal, &messages[kept as usize..]);
+        assert!(contents(&journal) == messages);
+        let mut syncer = journal.syncer();
+        syncer.sync_once().unwrap();
+        while syncer.seal_fresh_in_part(u64::MAX).unwrap() != Sealing::Done {}
+        let seals = read_seals(dir.path()).unwrap().seals;
+        assert_eq!(seals.len(), segments(dir.path()).len() - 1);
+        for seal in seals {
+            let sealed = messages[seal.first as usize - 1..seal.last as usize].concat();
+            assert_eq!(seal.hash.0, *blake3::hash(&sealed).as_bytes(), "{kept} were kept");
+            let mut scrub = SegmentScrub::begin(dir.path(), seal.first).unwrap().unwrap();
+            while scrub.step().unwrap() {}
+        }
+        drop((journal, syncer));
+        assert!(contents(&open(dir.path(), Stream::Frames).0) == messages);
+    }
+}
+
+#[test]
+fn a_torn_packed_record_is_cut_off_unless_intact_ones_follow() {
+    let messages: Vec<_> = (1..=60).map(event).collect();
+    for (from_end, is_torn) in [(10, true), (300, false)] {
+        let dir = tempfile::tempdir().unwrap();
+        drop(mixed(dir.path(), Stream::Events, &messages));
+        assert_eq!(versions(dir.path()), [1, 2]);
+        edit(&segments(dir.path())[1], |bytes| {
+            let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+            bytes[end - from_end..][..10].fill(0xEE);
+        });
+        match try_open(dir.path(), options(Stream::Events)) {
+            Ok((journal, _)) => assert!(is_torn && contents(&journal) == messages[..59]),
+            Err(error) => assert!(!is_torn && matches!(error, JournalError::Damaged { .. }), "{error}"),
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! The packed form of a message, in which datagrams and journals leave out its zeros.
+//!
+//! Messages have fixed layouts with wide fields, so about two thirds of their bytes are zeros. A packed
+//! message keeps the prelude, and so can be delimited and numbered without being unpacked:
+//!
+//! ```text
+//!  0  prelude           as in the message, but with the packed length, and with 0x80 added to the version
+//! 16  unpacked length   u16, little-endian
+//! 18  bitmap            a bit for each byte after the message's prelude, lowest bit first: 1 unless it is zero
+//!     values            the bytes whose bit is 1
+//! ```
+//!
+//! Each message is packed on its own, and always to the same bytes. A message that would not become shorter
+//! is left as it is. Checksums and hashes cover the unpacked message, so they also detect damage to the
+//! packed form.
+
+#[allow(unsafe_code, reason = "vector instructions are used only if the processor has them")]
+mod zeros;
+
+use wire::prelude::PRELUDE_LEN;
+use wire::{FrameError, MAX_MESSAGE_LEN};
+use zeros::GROUP_LEN;
+
+/// Set in the version of a packed message.
+const PACKED: u8 = 0x80;
+const LENGTH_AT: usize = 4;
+const VERSION_AT: usize = 7;
+const BITMAP_AT: usize = PRELUDE_LEN + size_of::<u16>();
+
+/// How many bytes [`head`] returns. They include the header of a frame.
+pub const HEAD_LEN: usize = 64;
+
+/// Whether `stored`, which begins with a message, begins with a packed one.
+#[inline]
+#[must_use]
+pub fn is_packed(stored: &[u8]) -> bool {
+    stored.get(VERSION_AT).is_some_and(|version| version & PACKED != 0)
+}
+
+/// Appends a valid message to `to`: packed if that is shorter, and otherwise unchanged.
+#[inline]
+pub fn pack(message: &[u8], to: &mut Vec<u8>) {
+    let start = to.len();
+    if (BITMAP_AT + GROUP_LEN..=MAX_MESSAGE_LEN).contains(&message.len()) {
+        let (prelude, body) = message.split_at(PRELUDE_LEN);
+        let groups = body.len().div_ceil(GROUP_LEN);
+        to.resize(start + BITMAP_AT + groups + groups * GROUP_LEN, 0);
+        let (head, rest) = to[start..].split_at_mut(BITMAP_AT);
+        let (bitmap, values) = rest.split_at_mut(groups);
+        let len = BITMAP_AT + groups + zeros::remove(body, bitmap, values);
+        if len < message.len() {
+            head[..PRELUDE_LEN].copy_from_slice(prelude);
+            head[PRELUDE_LEN..].copy_from_slice(&length_field(message.len()));
+            head[LENGTH_AT..][..2].copy_from_slice(&length_field(len));
+            head[VERSION_AT] |= PACKED;
+            return to.truncate(start + len);
+        }
+        to.truncate(start);
+    }
+    to.extend_from_slice(message);
+}
+
+/// Appends the message that `stored` holds, packed or not, to `to`. Its checksum is not verified.
+///
+/// # Errors
+/// The parts of a packed message contradict its length. Nothing is appended.
+#[inline]
+pub fn unpack(stored: &[u8], to: &mut Vec<u8>) -> Result<(), FrameError> {
+    if !is_packed(stored) {
+        to.extend_from_slice(stored);
+        return Ok(());
+    }
+    let malformed = |declared| FrameError::Length { declared, have: stored.len() };
+    let parts = Parts::of(stored).ok_or_else(|| malformed(length_at(stored, LENGTH_AT)))?;
+    let start = to.len();
+    to.resize(start + PRELUDE_LEN + parts.bitmap.len() * GROUP_LEN, 0);
+    let values = parts.restore(&mut to[start..]);
+    // Bits after the last byte must be 0, or damage to them would go unnoticed.
+    let unused_bits =
+        parts.bitmap.last().map_or(0, |last| u32::from(*last) >> ((parts.len - 1) % GROUP_LEN + 1));
+    if values != parts.values.len() || unused_bits != 0 || length_at(stored, LENGTH_AT) != stored.len() {
+        to.truncate(start);
+        return Err(malformed(BITMAP_AT + parts.bitmap.len() + values));
+    }
+    to.truncate(start + parts.len);
+    Ok(())
+}
+
+/// Returns the message that `stored` holds. It is unpacked into `buffer` if necessary.
+///
+/// # Errors
+/// See [`unpack`].
+#[inline]
+pub fn message_of<'a>(stored: &'a [u8], buffer: &'a mut Vec<u8>) -> Result<&'a [u8], FrameError> {
+    if !is_packed(stored) {
+        return Ok(stored);
+    }
+    buffer.clear();
+    unpack(stored, buffer)?;
+    Ok(buffer)
+}
+
+/// The first bytes of the message with which `stored` begins, for a reader that needs only its header. Nothing
+/// is validated, and the bytes after the end of the message are unspecified.
+#[inline]
+#[must_use]
+pub fn head(stored: &[u8]) -> [u8; HEAD_LEN] {
+    const GROUPS: usize = (HEAD_LEN - PRELUDE_LEN) / GROUP_LEN;
+    let mut head = [0; HEAD_LEN];
+    match Parts::of(stored).filter(|_| is_packed(stored)) {
+        Some(parts) => {
+            _ = Parts { bitmap: &parts.bitmap[..parts.bitmap.len().min(GROUPS)], ..parts }.restore(&mut head)
+        }
+        None => match stored.first_chunk() {
+            Some(bytes) => head = *bytes,
+            None => head[..stored.len()].copy_from_slice(stored),
+        },
+    }
+    head
+}
+
+/// The parts of a packed message.
+struct Parts<'a> {
+    prelude: &'a [u8; PRELUDE_LEN],
+    /// The length of the unpacked message.
+    len: usize,
+    bitmap: &'a [u8],
+    values: &'a [u8],
+}
+
+impl<'a> Parts<'a> {
+    #[inline]
+    fn of(stored: &'a [u8]) -> Option<Self> {
+        let rest = stored.get(BITMAP_AT..)?;
+        let len =
+            Some(length_at(stored, PRELUDE_LEN)).filter(|len| (BITMAP_AT..=MAX_MESSAGE_LEN).contains(len))?;
+        let (bitmap, values) = rest.split_at_checked((len - PRELUDE_LEN).div_ceil(GROUP_LEN))?;
+        Some(Self { prelude: stored.first_chunk()?, len, bitmap, values })
+    }
+
+    /// Writes the prelude and a group of bytes for each byte of the bitmap. Returns how many values the bitmap
+    /// asks for.
+    #[inline]
+    fn restore(&self, to: &mut [u8]) -> usize {
+        let (prelude, body) = to.split_at_mut(PRELUDE_LEN);
+        prelude.copy_from_slice(self.prelude);
+        prelude[LENGTH_AT..][..2].copy_from_slice(&length_field(self.len));
+        prelude[VERSION_AT] &= !PACKED;
+        zeros::restore(self.bitmap, self.values, body)
+    }
+}
+
+#[inline]
+fn length_field(len: usize) -> [u8; 2] {
+    const { assert!(MAX_MESSAGE_LEN <= u16::MAX as usize) };
+    (len as u16).to_le_bytes()
+}
+
+#[inline]
+fn length_at(bytes: &[u8], at: usize) -> usize {
+    u16::from_le_bytes([bytes[at], bytes[at + 1]]).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use wire::prelude;
+
+    fn message(body: &[u8]) -> Vec<u8> {
+        let mut message =
+            [&[0, 0, 0, 0, 0, 0, 0x81, prelude::ATTACHED_VERSION, 9, 0, 0, 0, 0, 0, 0, 0], body].concat();
+        let length = length_field(message.len());
+        message[LENGTH_AT..][..2].copy_from_slice(&length);
+        prelude::seal(&mut message);
+        message
+    }
+
+    fn packed(message: &[u8]) -> Vec<u8> {
+        let mut packed = Vec::new();
+        pack(message, &mut packed);
+        packed
+    }
+
+    fn bodies(longest: usize) -> impl Strategy<Value = Vec<u8>> {
+        (0..4_u32).prop_flat_map(move |zeros| {
+            prop::collection::vec(prop_oneof![zeros * 3 + 1 => Just(0), 3 => any::<u8>()], 0..=longest)
+        })
+    }
+
+    #[test]
+    fn the_packed_form_has_the_documented_layout() {
+        let message = message(&[0, 7, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9]);
+        let expected = [24, 0, 0x81, 0x83, 9, 0, 0, 0, 0, 0, 0, 0, 35, 0, 0b1000_0010, 0, 0b100, 7, 8, 9];
+        assert_eq!(packed(&message), [&message[..4], &expected].concat());
+    }
+
+    #[test]
+    fn the_longest_messages_are_packed_only_if_they_shrink() {
+        for (byte, shrinks) in [(0, true), (1, false)] {
+            let message = message(&[byte; MAX_MESSAGE_LEN - PRELUDE_LEN]);
+            let packed = packed(&message);
+            assert_eq!(is_packed(&packed), shrinks);
+            assert_eq!(message_of(&packed, &mut Vec::new()), Ok(&message[..]));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_message_is_unpacked_to_its_own_bytes(body in bodies(700)) {
+            let message = message(&body);
+            let (packed, mut unpacked) = (packed(&message), vec![5]);
+            prop_assert!(packed.len() < message.len() || packed == message);
+            prop_assert_eq!(unpack(&packed, &mut unpacked), Ok(()));
+            prop_assert_eq!(&unpacked[1..], &message[..]);
+            let known = message.len().min(HEAD_LEN);
+            prop_assert_eq!(&head(&packed)[..known], &message[..known]);
+        }
+
+        #[test]
+        fn every_flipped_bit_is_detected(body in bodies(90)) {
+            let packed = packed(&message(&body));
+            for bit in 0..packed.len() * 8 {
+                let mut damaged = packed.clone();
+                damaged[bit / 8] ^= 1 << (bit % 8);
+                let is_intact = message_of(&damaged, &mut Vec::new()).is_ok_and(|it| prelude::check(it).is_ok());
+                prop_assert!(!is_intact, "bit {}", bit);
+            }
+        }
+
+        #[test]
+        fn any_bytes_are_unpacked_or_rejected(mut bytes in bodies(120), len in 0..300_u16) {
+            if let Some(field) = bytes.get_mut(PRELUDE_LEN..BITMAP_AT) {
+                field.copy_from_slice(&len.to_le_bytes());
+                bytes[VERSION_AT] |= PACKED;
+            }
+            let (mut unpacked, _) = (vec![5], head(&bytes));
+            prop_assert!(unpack(&bytes, &mut unpacked).is_ok() || unpacked == [5]);
+        }
+    }
+}

@@ -74,6 +74,10 @@
    <field name='Account' required='N'/>
    <field name='CashOrderQty' required='N'/>
    <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
    <field name='OrigClOrdID' required='Y'/>
@@ -102,6 +106,10 @@
    <field name='MaxFloor' required='N'/>
    <field name='OrderID' required='N'/>
    <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
   </message>
   <message name='OrderStatusRequest' msgtype='H' msgcat='app'>
    <field name='ClOrdID' required='Y'/>
@@ -254,6 +262,10 @@
    <field name='SolicitedFlag' required='N'/>
    <field name='ClearingFirm' required='N'/>
    <field name='ClearingAccount' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
   </message>
   <message name='OrderCancelReject' msgtype='9' msgcat='app'>
    <field name='OrderID' required='Y'/>
@@ -657,6 +669,10 @@
   <field number='5051' name='DynamicCorridor' type='FLOAT'/>
   <field number='5052' name='AuctionCorridor' type='FLOAT'/>
   <field number='5053' name='MinimumValue' type='FLOAT'/>
+  <field number='5054' name='StopLossPx' type='FLOAT'/>
+  <field number='5055' name='StopLossLimitPx' type='FLOAT'/>
+  <field number='5056' name='TrailTicks' type='INT'/>
+  <field number='5057' name='TrailBasisPoints' type='INT'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

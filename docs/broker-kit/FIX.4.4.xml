@@ -74,6 +74,10 @@
    <field name='Account' required='N'/>
    <field name='CashOrderQty' required='N'/>
    <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
    <field name='OrigClOrdID' required='Y'/>
@@ -101,6 +105,10 @@
    <field name='MaxFloor' required='N'/>
    <field name='OrderID' required='N'/>
    <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
   </message>
   <message name='OrderStatusRequest' msgtype='H' msgcat='app'>
    <field name='ClOrdID' required='Y'/>
@@ -289,6 +297,10 @@
    <field name='AccountType' required='N'/>
    <field name='CustOrderCapacity' required='N'/>
    <field name='ClOrdLinkID' required='N'/>
+   <field name='StopLossPx' required='N'/>
+   <field name='StopLossLimitPx' required='N'/>
+   <field name='TrailTicks' required='N'/>
+   <field name='TrailBasisPoints' required='N'/>
    <group name='NoPartyIDs' required='N'>
     <field name='PartyID' required='Y'/>
     <field name='PartyIDSource' required='N'/>
@@ -797,6 +809,10 @@
   <field number='5051' name='DynamicCorridor' type='FLOAT'/>
   <field number='5052' name='AuctionCorridor' type='FLOAT'/>
   <field number='5053' name='MinimumValue' type='FLOAT'/>
+  <field number='5054' name='StopLossPx' type='FLOAT'/>
+  <field number='5055' name='StopLossLimitPx' type='FLOAT'/>
+  <field number='5056' name='TrailTicks' type='INT'/>
+  <field number='5057' name='TrailBasisPoints' type='INT'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

@@ -79,6 +79,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "log",
             "at",
             "statement",
+            "trial-balance",
         ],
     ),
     ("Test and measure", &["load", "chaos", "bench", "replay", "checker"]),

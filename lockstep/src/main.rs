@@ -47,6 +47,8 @@ enum Command {
     },
     /// Shows every change of an account's balance with its place in the log, for an auditor.
     Statement(lockstep::statement::StatementArgs),
+    /// Lists every currency and asset by group of accounts, and fails unless each total is zero.
+    TrialBalance(lockstep::at::trial_balance::TrialBalanceArgs),
     /// Benchmarks a cluster, pairing each run with a baseline run on the same machine.
     Bench {
         #[command(subcommand)]
@@ -190,6 +192,7 @@ fn run(command: Command) -> ExitCode {
         Command::Replay(args) => application::replay(&args),
         Command::At(args) => args.run(&mut stdout()),
         Command::Balance(args) => args.run(&mut stdout()),
+        Command::TrialBalance(args) => args.run(&mut stdout()),
         Command::Completions { shell } => help::completions(shell, Arguments::command()),
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),

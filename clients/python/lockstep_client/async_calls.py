@@ -249,6 +249,10 @@ class AsyncCalls(AsyncTransport):
         """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
         return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
 
+    async def get_wallet_sums(self, *, prefix: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletSums:
+        """Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's."""
+        return cast("WalletSums", await self._call("getWalletSums", "GET", "/v1/wallet/sums", {"prefix": prefix, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+
     async def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money between several accounts at once."""
         return cast("Executed", await self._call("transferLegs", "POST", "/v1/wallet/transfers", body=body, takes_key=True, key=idempotency_key))

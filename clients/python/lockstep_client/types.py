@@ -5,7 +5,7 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "change", "changePercent", "close", "credits", "debits", "displayQuantity", "fee", "filledQuantity", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "matchedQuantity", "max_balance", "min_balance", "minimumValue", "open", "price", "quantity", "remainingQuantity", "required", "stopPrice", "takerFee", "tick", "value", "volume", "withheld"])
+DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "change", "changePercent", "close", "credits", "debits", "displayQuantity", "fee", "filledQuantity", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "matchedQuantity", "max_balance", "min_balance", "minimumValue", "open", "price", "quantity", "remainingQuantity", "required", "stopLossLimit", "stopLossPrice", "stopPrice", "takerFee", "tick", "value", "volume", "withheld"])
 
 
 class Account(TypedDict):
@@ -205,7 +205,11 @@ class Change(TypedDict):
 
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The new limit after the stop-loss has triggered.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The new price of the order's stop-loss.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
+    trailingBasisPoints: NotRequired[int | None]  #: The new distance of a trailing stop in basis points.
+    trailingTicks: NotRequired[int | None]  #: The new distance of a trailing stop in ticks.
 
 
 class ChangeOf(TypedDict):
@@ -216,7 +220,11 @@ class ChangeOf(TypedDict):
     idempotencyKey: NotRequired[str | None]  #: The request's idempotency key.
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The new limit after the stop-loss has triggered.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The new price of the order's stop-loss.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
+    trailingBasisPoints: NotRequired[int | None]  #: The new distance of a trailing stop in basis points.
+    trailingTicks: NotRequired[int | None]  #: The new distance of a trailing stop in ticks.
 
 
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
@@ -524,9 +532,13 @@ class NewOrder(TypedDict):
     quantity: NotRequired[Decimal | str | None]  #: The order quantity. Give either this or `amount`.
     selfTradePrevention: NotRequired[SelfTradePrevention | None]
     side: Side  #: Buy or sell.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Default: it executes at the market.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
     stopPrice: NotRequired[Decimal | str | None]  #: The trigger price, for `stop` and `stopLimit`.
     symbol: str  #: The instrument's symbol.
     timeInForce: NotRequired[Lasting | None]
+    trailingBasisPoints: NotRequired[int | None]  #: Like `trailingTicks`, but in hundredths of a percent of the best price.
+    trailingTicks: NotRequired[int | None]  #: For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks.
 
 
 class NewReversal(TypedDict):
@@ -593,9 +605,14 @@ class Order(TypedDict):
     selfTradePrevention: SelfTradePrevention  #: The self-trade prevention mode.
     side: Side  #: Buy or sell.
     status: Status  #: The order's status.
-    stopPrice: NotRequired[Decimal | None]  #: The trigger price of a stop order.
+    stopLossLimit: NotRequired[Decimal | None]  #: The order's limit once its stop-loss has triggered. Absent if it then executes at the market.
+    stopLossPrice: NotRequired[Decimal | None]  #: The price at which the stop-loss of a limit order triggers. Absent for other orders.
+    stopLossTriggered: NotRequired[bool | None]  #: Whether the stop-loss has triggered. `price` is then the limit at which the order executes.
+    stopPrice: NotRequired[Decimal | None]  #: The trigger price of a stop order. For a trailing stop, it is the current one.
     symbol: str  #: The instrument's symbol.
     timeInForce: TimeInForce  #: The time in force.
+    trailingBasisPoints: NotRequired[int | None]  #: The distance of a trailing stop in basis points.
+    trailingTicks: NotRequired[int | None]  #: The distance of a trailing stop in ticks.
 
 
 OrderFilter: TypeAlias = 'Literal["open", "closed", "all"]'
@@ -887,3 +904,17 @@ class WalletBalance(TypedDict):
     currency: str  #: The currency code.
     debits: NotRequired[Decimal | None]  #: Total debits; holds count once posted. Absent for a trading account, and while the web node lacks the history to compute the total.
     withheld: Decimal  #: The amount reserved for open orders and holds.
+
+
+class WalletSum(TypedDict):
+    """The sum in one currency."""
+
+    accounts: int  #: The number of accounts whose balance is not zero.
+    balance: Decimal  #: The available and the reserved money together.
+    currency: str  #: The currency.
+
+
+class WalletSums(TypedDict):
+    """Summed balances."""
+
+    sums: list[WalletSum]  #: One for each currency that any of the accounts holds.

@@ -54,6 +54,32 @@ class Adapter(unittest.TestCase):
             self.assertRaises(ccxt.OrderImmediatelyFillable, adapter_at(node).create_order, **order)
             self.assertRaises(ccxt.InvalidOrder, adapter_at(node).create_order, **{**BID, "type": "trailing"})
 
+    def test_both_kinds_of_protective_order_are_placed_changed_triggered_and_cancelled(self):
+        def trade_at(price):
+            exchange.create_order(PAIR, "limit", "buy", 1, price)
+            exchange.create_order(PAIR, "market", "sell", 1)
+
+        def protect():
+            both = exchange.create_order(PAIR, "market", "sell", 1, None, {"takeProfitPrice": 2100, "stopLossPrice": 1800})
+            return both, exchange.create_trailing_percent_order(PAIR, "market", "sell", 1, None, 10)
+
+        trade_at(2000)
+        for order in protect():
+            self.assertEqual((order["timeInForce"], exchange.cancel_order(order["id"])["status"]), ("GTC", "canceled"))
+        both, trailing = protect()
+        self.assertEqual((both["takeProfitPrice"], both["stopLossPrice"], trailing["triggerPrice"]), (2100, 1800, 1800))
+        both = exchange.edit_order(both["id"], PAIR, "market", "sell", None, None, {"takeProfitPrice": 2200, "stopLossPrice": 1950})
+        exchange.edit_order(trailing["id"], PAIR, "market", "sell", None, None, {"trailingPercent": 5})
+        trade_at(2060)
+        self.assertEqual((both["price"], exchange.fetch_order(trailing["id"])["triggerPrice"]), (2200, 1957))
+        exchange.create_order(PAIR, "limit", "buy", 2, 1940)
+        trade_at(1950)
+        for order in both, trailing:
+            order = exchange.fetch_order(order["id"])
+            self.assertEqual((order["status"], order["average"]), ("closed", 1940))
+        for params in {"takeProfitPrice": 2100}, {"trailingPercent": 0.001}, {"trailingAmount": 5}:
+            self.assertRaisesRegex(ccxt.InvalidOrder, next(iter(params)), exchange.create_order, PAIR, "market", "sell", 1, None, params)
+
     def test_a_failed_batch_does_not_hide_the_batches_before_it(self):
         for answer, status in ("drop", None), ("429 tooManyRequests", "rejected"):
             with scripted(["504 outcomeUnknown"] * 20, answer) as node:

@@ -201,6 +201,10 @@ export class Calls extends Transport {
   listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
     return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
   }
+  /** Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's. */
+  getWalletSums(parameters: { prefix?: string; at?: api.Time; seq?: number | string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletSums> {
+    return this.call({ name: 'getWalletSums', method: 'GET', path: `/v1/wallet/sums`, query: { prefix: parameters.prefix, at: parameters.at, seq: parameters.seq, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  }
   /** Transfers money between several accounts at once. */
   transferLegs(body: api.LegsTransfer, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Executed> {
     return this.call({ name: 'transferLegs', method: 'POST', path: `/v1/wallet/transfers`, body, takesKey: true, key: parameters.idempotencyKey }, options);

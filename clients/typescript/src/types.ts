@@ -234,8 +234,16 @@ export interface Change {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
+  /** The new limit after the stop-loss has triggered. */
+  stopLossLimit?: Decimal | null;
+  /** The new price of the order's stop-loss. */
+  stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
+  /** The new distance of a trailing stop in basis points. */
+  trailingBasisPoints?: number | null;
+  /** The new distance of a trailing stop in ticks. */
+  trailingTicks?: number | null;
 }
 
 /** An amendment to the order identified by `id` or `clientOrderId`. */
@@ -250,8 +258,16 @@ export interface ChangeOf {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
+  /** The new limit after the stop-loss has triggered. */
+  stopLossLimit?: Decimal | null;
+  /** The new price of the order's stop-loss. */
+  stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
+  /** The new distance of a trailing stop in basis points. */
+  trailingBasisPoints?: number | null;
+  /** The new distance of a trailing stop in ticks. */
+  trailingTicks?: number | null;
 }
 
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
@@ -651,11 +667,19 @@ export interface NewOrder {
   selfTradePrevention?: SelfTradePrevention | null;
   /** Buy or sell. */
   side: Side;
+  /** The order's limit once its stop-loss has triggered. Default: it executes at the market. */
+  stopLossLimit?: Decimal | null;
+  /** For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
+  stopLossPrice?: Decimal | null;
   /** The trigger price, for `stop` and `stopLimit`. */
   stopPrice?: Decimal | null;
   /** The instrument's symbol. */
   symbol: string;
   timeInForce?: Lasting | null;
+  /** Like `trailingTicks`, but in hundredths of a percent of the best price. */
+  trailingBasisPoints?: number | null;
+  /** For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks. */
+  trailingTicks?: number | null;
 }
 
 /** A reversal. `code` and `reference` default to those of the original transfer. */
@@ -750,12 +774,22 @@ export interface Order {
   side: Side;
   /** The order's status. */
   status: Status;
-  /** The trigger price of a stop order. */
+  /** The order's limit once its stop-loss has triggered. Absent if it then executes at the market. */
+  stopLossLimit?: Decimal | null;
+  /** The price at which the stop-loss of a limit order triggers. Absent for other orders. */
+  stopLossPrice?: Decimal | null;
+  /** Whether the stop-loss has triggered. `price` is then the limit at which the order executes. */
+  stopLossTriggered?: boolean | null;
+  /** The trigger price of a stop order. For a trailing stop, it is the current one. */
   stopPrice?: Decimal | null;
   /** The instrument's symbol. */
   symbol: string;
   /** The time in force. */
   timeInForce: TimeInForce;
+  /** The distance of a trailing stop in basis points. */
+  trailingBasisPoints?: number | null;
+  /** The distance of a trailing stop in ticks. */
+  trailingTicks?: number | null;
 }
 
 /** Which orders are listed. */
@@ -1150,4 +1184,20 @@ export interface WalletBalance {
   debits?: Decimal | null;
   /** The amount reserved for open orders and holds. */
   withheld: Decimal;
+}
+
+/** The sum in one currency. */
+export interface WalletSum {
+  /** The number of accounts whose balance is not zero. */
+  accounts: number;
+  /** The available and the reserved money together. */
+  balance: Decimal;
+  /** The currency. */
+  currency: string;
+}
+
+/** Summed balances. */
+export interface WalletSums {
+  /** One for each currency that any of the accounts holds. */
+  sums: Array<WalletSum>;
 }

@@ -54,10 +54,12 @@ mod audit;
 mod level;
 mod pages;
 mod store;
+mod trailing;
 
 pub use audit::Disorder;
 pub use level::Level;
 pub use store::OrderStore;
+pub use trailing::TrailingStops;
 
 /// The former name of [`OrderStore`].
 #[deprecated(note = "renamed to `OrderStore`")]

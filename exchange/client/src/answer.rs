@@ -10,6 +10,7 @@ use sbe::orders::{
 };
 use sbe::quotes::{MassQuote, ProtectionNotice, QuoteProtection, QuoteReport};
 use sbe::session::{ReferenceData, ReferenceDataRequest, RejectCode};
+use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 use sbe::{Message, Text};
 use std::sync::Arc;
 
@@ -78,6 +79,8 @@ requests!(
     OpenOrdersRequest,
     DetailedOrder,
     DetailedReplace,
+    ConditionalOrder,
+    ConditionalReplace,
     QuoteProtection,
     AccountRequest,
 );
@@ -149,6 +152,8 @@ pub enum Report {
     Gap,
     /// The parties and short-sale marking of the order in the next report.
     Details(OrderDetails),
+    /// The stop-loss or trailing distance of the order in the next report.
+    Condition(OrderCondition),
     /// Explains why quote protection pulled or rejected quotes in the next quote report.
     Protection(ProtectionNotice),
     /// An instrument's trading phase, sent after each logon and on each change if

@@ -55,5 +55,6 @@ pub use sbe::quotes::{
     MassQuote, ProtectedInstrument, ProtectionNotice, Quote, QuoteProtection, QuoteReport,
 };
 pub use sbe::session::{ReferenceData, RejectCode};
+pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 pub use session::{Config, Output, Session};
 pub use {sbe, wire};

@@ -344,6 +344,7 @@ impl<T> Session<T> {
                 self.requests.outputs.push_back(Output::Report(Report::Phase(change)));
             }
             GatewayMessage::OrderDetails(details) => self.early.push(Report::Details(details)),
+            GatewayMessage::OrderCondition(condition) => self.early.push(Report::Condition(condition)),
             GatewayMessage::ProtectionNotice(notice) => self.early.push(Report::Protection(notice)),
             GatewayMessage::LedgerResults(results) => {
                 self.advance(now, results.report);

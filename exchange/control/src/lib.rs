@@ -6,6 +6,7 @@
 //! | `defined` | tracks the definitions in the log, so that a new leader can resume |
 //! | `commands` | builds operator commands from user input |
 //! | `actions` | describes operator actions in plain language |
+//! | `trial_balance`, `spreadsheet` | sums balances by group of accounts for operators; CSV cells |
 
 #![forbid(unsafe_code)]
 
@@ -14,6 +15,8 @@ mod agenda;
 mod calendar_steps;
 pub mod commands;
 mod defined;
+pub mod spreadsheet;
+pub mod trial_balance;
 
 pub use agenda::ExchangeAgenda;
 pub use defined::encode;

@@ -200,6 +200,7 @@ pub(crate) fn audit_state(exchange: &Exchange) -> Result<(), Violation> {
     let parties = exchange.trades.iter().flat_map(|trade| [trade.buyer.echo, trade.seller.echo]);
     if !exchange.echoes.has_users(exchange.orders.slots().map(|(_, order)| order.echo).chain(parties))
         || !exchange.orders.has_consistent_rare_terms()
+        || !exchange.is_stop_index_consistent()
     {
         return Err(Violation::Indexes);
     }

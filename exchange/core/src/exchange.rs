@@ -17,12 +17,14 @@ use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
+use crate::orders::echoes::EchoId;
 use crate::orders::echoes::{Echoes, StringSource};
 use crate::orders::eviction;
 use crate::orders::expiry::{Expiries, Expiry, Timer};
 use crate::orders::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::pending_cancels::PendingCancels;
 use crate::orders::recent_mass_cancels::RecentMassCancels;
+use crate::orders::stop_index::StopIndex;
 use crate::orders::trades::Trades;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
 use crate::quotes::protection::Protections;
@@ -84,6 +86,7 @@ pub struct Exchange {
     pub(crate) mass_cancels: RecentMassCancels,
     pub(crate) pending_cancels: PendingCancels,
     pub(crate) expiries: Expiries,
+    pub(crate) stop_index: StopIndex,
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
     pub(crate) protections: Protections,
@@ -212,6 +215,7 @@ impl Exchange {
             mass_cancels: RecentMassCancels::default(),
             pending_cancels: PendingCancels::default(),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
+            stop_index: StopIndex::default(),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
             protections: Protections::default(),
@@ -309,6 +313,9 @@ impl Exchange {
     pub(crate) fn rest_order(&mut self, order: &Order, market: &MatchingTerms) {
         let slot = self.insert_order(order, market);
         self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Open(slot));
+        if order.echo != EchoId::NONE {
+            self.index_condition(slot);
+        }
     }
 
     /// Stores an order and queues it at the back of its price level. Unlike [`Exchange::rest_order`], it
@@ -339,14 +346,18 @@ impl Exchange {
     /// Removes an open order like `remove_order`, without returning a copy.
     #[inline(always)]
     pub(crate) fn discard_order(&mut self, slot: Slot) {
-        self.cancel_expiry(slot);
+        self.cancel_triggers(slot);
         self.session_orders.remove(slot, &mut self.orders);
         self.orders.remove(slot);
     }
 
-    /// Cancels the order's expiry timer, if it has one. Must be called before the order is removed.
+    /// Cancels the order's expiry timer and its stop condition, if it has them. Must be called before the order
+    /// is removed.
     #[inline(always)]
-    pub(crate) fn cancel_expiry(&mut self, slot: Slot) {
+    pub(crate) fn cancel_triggers(&mut self, slot: Slot) {
+        if !self.stop_index.is_empty() && self.orders.record(slot).echo != EchoId::NONE {
+            self.unindex_condition(slot);
+        }
         let timer = self.orders.timer(slot);
         if timer != Timer::NONE {
             let orders = &mut self.orders;

@@ -265,6 +265,17 @@ impl Exchange {
         self.accounts.currency(currency).map_or(Money(0), |currency| currency.moved)
     }
 
+    /// Deposits less withdrawals of an instrument's shares. All positions add up to it.
+    #[must_use]
+    pub fn deposited_shares(&self, instrument: InstrumentId) -> i128 {
+        self.instrument(instrument).map_or(0, |_| self.accounts.shares(instrument))
+    }
+
+    /// The currencies, each with its code and decimals.
+    pub fn currencies(&self) -> impl Iterator<Item = (CurrencyId, CurrencyCode, u8)> {
+        self.accounts.currencies().map(|(id, currency)| (id, currency.code, currency.decimals))
+    }
+
     /// The fees that the exchange has collected in a currency: the balance of the house account `fees`.
     #[must_use]
     pub fn collected(&self, currency: CurrencyId) -> Money {

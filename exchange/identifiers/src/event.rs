@@ -82,8 +82,10 @@ impl Effect {
             }
         } else if let Some(Filled { order, .. }) = event.body() {
             if is_open(order) { Self::None } else { Self::Ended(order.order) }
-        } else if let Some(Replaced { order, .. }) = event.body() {
-            if is_open(order) {
+        } else if let Some(replaced @ Replaced { order, .. }) = event.body() {
+            if replaced.precedes_trigger() || replaced.is_trigger() {
+                Self::None
+            } else if is_open(order) {
                 Self::Replaced(order.order, order.cl_ord_id)
             } else {
                 Self::EndedBy(order.order, order.cl_ord_id)

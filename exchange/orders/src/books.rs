@@ -497,6 +497,9 @@ impl Books {
     fn replaced(&mut self, header: &EventHeader, body: &Replaced) -> Result<Touched, Fault> {
         let (slot, before) = self.order_before(header, &body.order)?;
         let after = checks::replaced(&before, body)?;
+        if body.precedes_trigger() {
+            return Ok(Touched::Nothing);
+        }
         let (had, has) = (before.terms, after.terms);
         let instrument = self.instruments.known(has.instrument)?;
         let BookOrder { limit, queue, .. } = *self.store.order(slot);

@@ -103,7 +103,9 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     if kept(&was) != kept(&is) {
         return Err(differs(Part::Terms));
     }
-    if { body.orig_cl_ord_id } != { before.cl_ord_id } {
+    // Followers skip the event that precedes a trigger, so the order still has its own ClOrdID then.
+    let former_id = if body.is_trigger() { body.order.cl_ord_id } else { body.orig_cl_ord_id };
+    if former_id != { before.cl_ord_id } {
         return Err(differs(Part::Name));
     }
     let mut expected = *before;

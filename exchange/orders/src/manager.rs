@@ -250,8 +250,13 @@ impl OrderManager {
         let session = header.session;
         let before = self.order_before(header, &body.order)?.view;
         let after = checks::replaced(&before, body)?;
-        self.orders.check_cl_ord_id(session, after.cl_ord_id)?;
-        self.orders.update(&after, |_| {});
+        if body.precedes_trigger() {
+            return Ok(Outcome::Nothing);
+        }
+        if !body.is_trigger() {
+            self.orders.check_cl_ord_id(session, after.cl_ord_id)?;
+        }
+        self.orders.update(&after, |order| order.triggered |= body.is_trigger());
         if { after.leaves }.0 == 0 {
             self.orders.end(after.order);
         }

@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `session`, `orders`, `details`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
+//! | `session`, `orders`, `details`, `stops`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
 //! | `record`, `member` | generate a struct, its codec and its schema entry from a field table |
 //! | `framing` | splits a byte stream into messages |
 //! | `connection` | state that both ends need: buffers, message numbers, heartbeat times |
@@ -35,6 +35,7 @@ pub mod quotes;
 mod record;
 mod schema;
 pub mod session;
+pub mod stops;
 
 pub use connection::Connection;
 pub use framing::{Frame, FramingError, Header, MAX_MESSAGE_LEN, SCHEMA_VERSION, begins_message, scan};
@@ -59,6 +60,8 @@ record::families! {
         orders::OpenOrdersRequest,
         details::DetailedOrder,
         details::DetailedReplace,
+        stops::ConditionalOrder,
+        stops::ConditionalReplace,
         quotes::MassQuote,
         quotes::QuoteProtection,
         markets::MarketsRequest,
@@ -80,6 +83,7 @@ record::families! {
         orders::RequestRejected,
         orders::MassCancelReport,
         details::OrderDetails,
+        stops::OrderCondition,
         quotes::QuoteReport,
         quotes::ProtectionNotice,
         markets::Markets,

@@ -17,6 +17,7 @@ use wire::{Frame, Nanos, Seq};
 
 pub mod balance;
 pub mod document;
+pub mod trial_balance;
 
 /// The default number of price levels per side in the text output.
 const LEVELS: usize = 5;

@@ -5,6 +5,8 @@
 mod output;
 mod postings;
 
+pub(crate) use output::escape;
+
 use crate::at::{Time, restore_snapshot};
 use anyhow::{Context, ensure};
 use cluster_console::replay::{Span, execute, fresh};

@@ -142,7 +142,7 @@ impl<'a> StatementWriter<'a> {
 
 /// Replaces invisible characters with JSON's escapes. Clients choose ids, names and metadata, and could
 /// otherwise send commands to an auditor's terminal or reorder what it shows.
-fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         if is_hidden(character) {

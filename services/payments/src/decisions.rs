@@ -1,9 +1,9 @@
-//! Records the finance team's decisions on disputes and debts, made on the command line or the staff pages.
+//! Records the finance team's decisions on disputes, debts and holds, made on the command line or the staff pages.
 //! The executor makes the resulting transfers.
 
 use crate::bookings::Author;
 use crate::database::stories::{self, Fact};
-use crate::database::{Connection, debtors, disputes};
+use crate::database::{Connection, checkouts, debtors, disputes};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
 use crate::executor::flows::story_of;
@@ -81,6 +81,30 @@ pub(crate) fn dispute(
     };
     disputes::store(connection, &before, &after, clearing, now)?;
     record(connection, &story_of::<Dispute>(id), author, &what, now)
+}
+
+/// Releases `amount` of an order's held money, or the rest. `name` makes a repetition harmless.
+pub(crate) fn release(
+    connection: &mut Connection,
+    [order, name]: [&str; 2],
+    amount: Option<&str>,
+    author: &Author,
+    clearing: &str,
+    now: Time,
+) -> anyhow::Result<()> {
+    let id = checkouts::of_order(connection, order)?.unwrap_or_default();
+    let before = checkouts::load(connection, &id)?
+        .with_context(|| format!("there is no order with the id {order:?}"))?;
+    let (mut after, currency) = (before.clone(), before.currency);
+    let amount = amount.map(|text| amount_of("the amount", text, currency, before.total())).transpose()?;
+    ensure!(amount.is_none_or(|amount| amount > Amount::ZERO), "the amount must be above zero");
+    if !after.request_release(name, order, amount, now)? {
+        return Ok(());
+    }
+    checkouts::store(connection, &before, &after, clearing, now)?;
+    let what =
+        amount.map_or("the rest".to_owned(), |amount| format!("{} {currency}", amount.to_text(currency)));
+    record(connection, &id, author, &format!("releases {what} of the order {order}"), now)
 }
 
 /// Requests a write-off of `amount`, or of the whole debt if none is given. Returns the formatted amount and

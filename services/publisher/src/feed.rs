@@ -187,7 +187,7 @@ impl Feed {
             {
                 self.display_later(order.order, order.terms.instrument, ReferenceKind::OrderId);
             }
-            EventData::Replaced(Replaced { order, .. }) => {
+            EventData::Replaced(replaced @ Replaced { order, .. }) if !replaced.precedes_trigger() => {
                 let (id, new_terms) = (order.order, order.terms);
                 if old_terms.is_some_and(|old_terms| keeps_priority(OrderQueue::Book, &old_terms, &new_terms))
                 {

@@ -244,7 +244,8 @@ names!(
     RejectReason,
     crate::records::TradeAction,
     crate::records::OrderOutcome,
-    crate::records::Queue
+    crate::records::Queue,
+    crate::records::HouseAccount
 );
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::days::TradingDay;
 use crate::long_ids::Strings;
 use crate::parts::{FileRows, Folder, GrowingFile, PartWriter, StoreProgress, Table};
 use crate::record_builder::{Entry, RecordBuilder};
-use crate::records::{EndReason, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer};
+use crate::records::{EndReason, HouseAccount, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer};
 use crate::reporter::Reporter;
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_map};
 use wire::OrderId;
@@ -18,6 +18,7 @@ pub(crate) const VERSION: u32 = 1;
 persist_enum!(TradeAction { Trade = 1, Correction = 2, Bust = 3 });
 persist_enum!(OrderOutcome { Filled = 1, Cancelled = 2, Expired = 3, Refused = 4 });
 persist_enum!(Queue { Book = 1, Stops = 2, Close = 3 });
+persist_enum!(HouseAccount { Bank = 1, Fees = 2 });
 persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3 });
 /// The tag for `transfers` rows that include details. Earlier releases wrote rows without them, tagged
 /// [`Table::Transfers`].

@@ -6,7 +6,9 @@ use crate::file::{self, EventRange};
 use crate::long_ids::Strings;
 use crate::parts::File;
 use crate::record_builder::{RecordBuilder, some};
-use crate::records::{Balance, Listing, OpenOrder, Position, Queue, StatePosition};
+use crate::records::{
+    Balance, HouseAccount, HouseBalance, Listing, OpenOrder, Position, Queue, StatePosition,
+};
 use crate::table::TableData;
 use exchange::{Exchange, Replica};
 use follower::EventPosition;
@@ -14,7 +16,7 @@ use persist::Bytes;
 use wire::ClOrdId;
 use wire::event::OrderView;
 use wire::terms::Side;
-use wire::{Nanos, Outbound};
+use wire::{Money, Nanos, Outbound};
 
 /// The file name of every end-of-day report within its table and day folder.
 pub(crate) const FILE_NAME: &str = "midnight.parquet";
@@ -75,6 +77,7 @@ pub fn files(
     let (books, range) = (books(exchange, time, log), EventRange { cluster, from: Outbound(1), upto });
     let tables = [
         ("balances", balances),
+        ("house_balances", house_balances(exchange, time, log)),
         ("positions", positions),
         ("books", books),
         ("instruments", instruments(exchange, time, log)),
@@ -89,6 +92,25 @@ pub fn files(
 fn strings(exchange: &Exchange) -> Strings {
     let with_key = |string: &str| Some((ClOrdId::key_of(string.as_bytes()).ok()?, Bytes(string.into())));
     exchange.long_ids().filter_map(with_key).collect()
+}
+
+fn house_balances(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {
+    let mut table = TableData::of::<HouseBalance>();
+    for (id, currency, decimals) in exchange.currencies() {
+        for (account, money) in [
+            (HouseAccount::Bank, Money(-exchange.deposited(id).0)),
+            (HouseAccount::Fees, exchange.collected(id)),
+        ] {
+            table.push(&HouseBalance {
+                time,
+                account,
+                currency,
+                balance: Amount::money(money, decimals),
+                log,
+            });
+        }
+    }
+    table
 }
 
 fn instruments(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {

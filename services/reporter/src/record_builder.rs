@@ -12,6 +12,7 @@ use orders::{
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 use wire::event::{EventHeader, OrderStatus, OrderView, Rejected, TradeSide};
+use wire::stops::{StopLoss, TrailedStop};
 use wire::terms::{Checks, EngineLimit, OperatorAction, PostOnly, Side, Transfer as Way, TransferMode};
 use wire::{
     AccountId, ClOrdId, CurrencyCode, CurrencyId, Event, EventData, InstrumentId, Money, Nanos, Notional,
@@ -324,7 +325,7 @@ impl RecordBuilder {
             value,
             average_price: Amount::value(*notional, decimals).by(*filled),
             fees: entry.fees,
-            ..self.entered_order(header, *session, view)
+            ..self.entered_order(header, *session, &with_last_stop_price(view, event))
         };
         out(Record::Order(&row));
     }
@@ -518,4 +519,13 @@ fn operator(act: &OperatorAction) -> (Option<OperatorName>, Option<ReasonText>) 
 /// Converts a wire field whose default value means "absent" into an `Option`.
 pub(crate) fn some<T: Default + PartialEq>(value: T) -> Option<T> {
     (value != T::default()).then_some(value)
+}
+
+/// The order with the stop price of its stop-loss, or the one at which it triggered as a trailing stop.
+fn with_last_stop_price(view: &OrderView, event: &Event<'_>) -> OrderView {
+    let trailed = event.attachments().value().map(|TrailedStop(stop_price)| stop_price);
+    let of_stop_loss = event.attachments().value().map(|StopLoss { stop_price, .. }| stop_price);
+    let mut view = *view;
+    view.terms.stop_price = trailed.or(of_stop_loss).unwrap_or(view.terms.stop_price);
+    view
 }

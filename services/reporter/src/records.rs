@@ -47,6 +47,15 @@ pub enum Queue {
     Close,
 }
 
+/// An account of the exchange itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HouseAccount {
+    /// It is debited for deposits, and credited for withdrawals.
+    Bank,
+    /// It collects the trading fees.
+    Fees,
+}
+
 /// Why an order ended without being filled completely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndReason {
@@ -282,6 +291,20 @@ rows! {
         log: StatePosition,
         /// The account's name, if a client has opened it.
         account_name: Option<AccountName>,
+    }
+
+    /// A row of `house_balances`: a house account at the end of a day. With `balances`, each currency sums to zero.
+    HouseBalance {
+        /// The end of the day.
+        time: Nanos,
+        /// The account.
+        account: HouseAccount,
+        /// The currency.
+        currency: CurrencyCode,
+        /// The balance.
+        balance: Amount,
+        /// The last frame that the balance includes.
+        log: StatePosition,
     }
 
     /// A row of `instruments`: how an instrument's trades are settled, from the engine's state at the end of

@@ -124,7 +124,7 @@ impl AnsweredOrders {
         }
         drop(orders);
         let order = state.order_of(session, id)?;
-        let (cl_ord_id, terms) = (order.view.cl_ord_id, order.view.terms);
+        let (cl_ord_id, terms) = (order.view.cl_ord_id, state.conditions.terms_of(&order.view));
         let (_, decimals) = names(state, terms.instrument);
         Some(KnownOrder {
             owner: order.session,

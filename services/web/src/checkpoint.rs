@@ -197,6 +197,9 @@ impl ExchangeState {
         self.wallet.repaired.save(to);
         self.day_began.save(to);
         self.last_restore.0.save(to);
+        self.conditions.save(to);
+        self.ledger.deposited_shares.save(to);
+        self.ledger.turnover.save(to);
     }
 
     /// Serializes the first part of a checkpoint, which is all that older checkpoints contain. (The history
@@ -331,6 +334,14 @@ impl ExchangeState {
         self.day_began = if from.is_empty() { stand_in } else { from.read()? };
         if !from.is_empty() {
             self.last_restore.0 = from.read()?;
+        }
+        if from.is_empty() {
+            // Releases up to 0.4.0 did not record deposits of shares, so the positions are the opening balance.
+            for ((_, instrument), position) in &self.ledger.shares {
+                *self.ledger.deposited_shares.entry(*instrument).or_default() += position;
+            }
+        } else {
+            (self.conditions, self.ledger.deposited_shares, self.ledger.turnover) = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =

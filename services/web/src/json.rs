@@ -4,6 +4,7 @@
 
 use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
 use crate::state::{ExchangeState, entered_as, unplaced_order};
+use crate::stop_conditions::Condition;
 use fix::decimal;
 use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
@@ -245,9 +246,26 @@ pub(crate) struct Order {
     /// The limit price, if any.
     #[schema(format = "decimal")]
     pub(crate) price: Option<String>,
-    /// The trigger price of a stop order.
+    /// The trigger price of a stop order. For a trailing stop, it is the current one.
     #[schema(format = "decimal")]
     pub(crate) stop_price: Option<String>,
+    /// The price at which the stop-loss of a limit order triggers. Absent for other orders.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
+    pub(crate) stop_loss_price: Option<String>,
+    /// The order's limit once its stop-loss has triggered. Absent if it then executes at the market.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
+    pub(crate) stop_loss_limit: Option<String>,
+    /// Whether the stop-loss has triggered. `price` is then the limit at which the order executes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stop_loss_triggered: Option<bool>,
+    /// The distance of a trailing stop in ticks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trailing_ticks: Option<u32>,
+    /// The distance of a trailing stop in basis points.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trailing_basis_points: Option<u32>,
     /// Whether the order is post-only: rejected if it would match on entry.
     pub(crate) post_only: bool,
     /// The self-trade prevention mode.
@@ -282,13 +300,13 @@ impl OrderCopy {
     }
 
     pub(crate) fn show(&self, state: &ExchangeState) -> Order {
-        Order::new(&self.0, self.1, self.2, state)
+        Order::new(&state.conditions.view_of(self.0), self.1, self.2, state)
     }
 }
 
 impl Order {
     pub(crate) fn of(known: &TrackedOrder, state: &ExchangeState) -> Self {
-        Self::new(&known.view, entered_as(known), known.since, state)
+        Self::new(&state.conditions.view_of(known.view), entered_as(known), known.since, state)
     }
 
     /// Converts a finished order from the history, applying any later bust or correction.
@@ -310,12 +328,31 @@ impl Order {
         Self::new(&OrderView { account, ..unplaced_order(terms, entered_as) }, entered_as, Nanos(0), state)
     }
 
+    /// Sets the prices and the condition from [folded](crate::stop_conditions) terms.
+    pub(crate) fn set_prices(&mut self, folded: Terms, decimals: Decimals) {
+        let price = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
+        let (terms, condition) = Condition::unfold(folded);
+        (self.price, self.stop_price) = (price(terms.price), price(terms.stop_price));
+        match condition {
+            Some(Condition::StopLoss(stop_loss)) => {
+                (self.stop_loss_price, self.stop_loss_limit) =
+                    (price(stop_loss.stop_price), price(stop_loss.limit));
+                self.stop_loss_triggered = Some(stop_loss.is_triggered != 0);
+            }
+            Some(Condition::Trail(trail)) => {
+                [self.trailing_ticks, self.trailing_basis_points] =
+                    [trail.ticks, trail.basis_points].map(|distance| (distance > 0).then_some(distance));
+            }
+            None => {}
+        }
+    }
+
+    /// Converts an order whose terms are [folded](crate::stop_conditions).
     pub(crate) fn new(view: &OrderView, entered_as: ClOrdId, since: Nanos, state: &ExchangeState) -> Self {
         let terms = view.terms;
         let (symbol, decimals) = names(state, terms.instrument);
-        let price = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
         let average = ({ view.cum } > Qty(0)).then(|| average_price(view.notional, view.cum, decimals.price));
-        Self {
+        let mut order = Self {
             id: { view.order }.to_string(),
             client_order_id: state.client_order_id(view.order, entered_as),
             creation_time: millis(since),
@@ -324,8 +361,13 @@ impl Order {
             order_type: terms.order_type.into(),
             time_in_force: terms.time_in_force.into(),
             expire_time: ({ terms.expire } != Nanos(0)).then(|| millis(terms.expire)),
-            price: price(terms.price),
-            stop_price: price(terms.stop_price),
+            price: None,
+            stop_price: None,
+            stop_loss_price: None,
+            stop_loss_limit: None,
+            stop_loss_triggered: None,
+            trailing_ticks: None,
+            trailing_basis_points: None,
             post_only: terms.post_only == PostOnly::Yes,
             self_trade_prevention: terms.self_trade.into(),
             quantity: decimals.qty_text(terms.qty),
@@ -335,7 +377,9 @@ impl Order {
             status: view.status.into(),
             cancel_reason: crate::history::cancel_reason_of(view).map(Into::into),
             account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
-        }
+        };
+        order.set_prices(terms, decimals);
+        order
     }
 }
 

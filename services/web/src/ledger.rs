@@ -3,6 +3,7 @@
 
 use crate::history::{AccountMovement, MovementKind};
 use crate::markets::Markets;
+use crate::turnover::Turnover;
 use orders::{Instrument, OrderManager, RestingOrder};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::event::{Event, EventData, Filled, HoldResolved, MoneyTransferred, TradeSide};
@@ -50,6 +51,9 @@ pub struct Ledger {
     pub(crate) sessions: BTreeSet<(ParticipantId, SessionId)>,
     /// Per currency: net deposits, and the balance of the house account `fees`.
     pub(crate) house: BTreeMap<CurrencyId, (i128, i128)>,
+    /// Per instrument: the net deposits of its shares.
+    pub(crate) deposited_shares: BTreeMap<InstrumentId, i128>,
+    pub(crate) turnover: Turnover,
 }
 
 /// The figures from which one side of a trade is booked.
@@ -158,6 +162,9 @@ impl Ledger {
             EventData::HoldResolved(body) => self.resolve_hold(at, body),
             EventData::LegPosted(body) => self.receive(at, body.account, body.currency, body.amount),
             EventData::SharesMoved(body) => {
+                let sign = if body.direction == Transfer::Deposit { 1 } else { -1 };
+                *self.deposited_shares.entry(body.instrument).or_default() +=
+                    sign * i128::from({ body.qty }.0);
                 let has = i128::from(body.position);
                 let before = self.shares.get(&(body.account, body.instrument)).copied().unwrap_or(0);
                 self.move_shares(transfer(body.direction), body.account, body.instrument, has - before);
@@ -313,6 +320,12 @@ impl Ledger {
         FillTerms { price, qty, fee }: FillTerms,
         sign: i128,
     ) {
+        let (value, trades) = (self.value(terms, price, qty), i128::from(side == Side::Buy));
+        self.turnover.add(
+            cause.at,
+            terms.currency,
+            [trades, trades * value, fee.0].map(|figure| sign * figure),
+        );
         if terms.checks == Checks::None {
             return;
         }
@@ -322,7 +335,6 @@ impl Ledger {
             None => self.move_shares(cause, account, terms.instrument, gains * i128::from(qty.0)),
         }
         if terms.checks == Checks::Funds {
-            let value = self.value(terms, price, qty);
             self.move_money(cause, account, terms.currency, -gains * value);
             let kind = if cause.kind == MovementKind::Trade { MovementKind::Fee } else { cause.kind };
             self.move_money(Cause { kind, ..cause }, account, terms.currency, -sign * fee.0);

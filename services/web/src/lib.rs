@@ -88,7 +88,9 @@ mod retention;
 mod router;
 mod scrubber;
 mod state;
+mod stop_conditions;
 mod ticker;
+mod turnover;
 mod wallet;
 mod webhooks;
 

@@ -245,7 +245,7 @@ impl OutcomeTracker {
             EventData::Accepted(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
-            EventData::Replaced(body) => {
+            EventData::Replaced(body) if !body.precedes_trigger() && !body.is_trigger() => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
             EventData::Rejected(body) => (

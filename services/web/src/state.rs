@@ -15,6 +15,7 @@ use crate::idempotency::{ExecutedRequests, HashedKeys};
 use crate::keyring::Keyring;
 use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
+use crate::stop_conditions::{Condition, StopConditions, folded_by};
 use crate::wallet::{FurtherEntry, Wallet};
 use follower::EventPosition;
 use market::{Change, Market, TradeStatus};
@@ -82,6 +83,7 @@ pub struct ExchangeState {
     pub(crate) updates_after: Outbound,
     pub(crate) calls: Calls,
     pub(crate) market_buys: MarketBuys,
+    pub(crate) conditions: StopConditions,
     /// Trades that were corrected or busted, of all days.
     pub(crate) corrections: BTreeMap<TradeId, Correction>,
     pub(crate) amendments: Amendments,
@@ -168,6 +170,7 @@ impl ExchangeState {
             updates_after: Outbound(0),
             calls: Calls::default(),
             market_buys: MarketBuys::default(),
+            conditions: StopConditions::default(),
             corrections: BTreeMap::new(),
             amendments: Amendments::default(),
             sessions_with_orders: Some(BTreeSet::new()),
@@ -229,7 +232,12 @@ impl ExchangeState {
             self.wallet.apply_order(event, &self.ledger, &self.orders, &mut self.history);
         }
         let outcome = self.orders.apply(event)?;
+        let former_terms = match &outcome {
+            Outcome::Changed { before, .. } => Some(self.conditions.terms_of(before)),
+            _ => None,
+        };
         if let Ok(data) = event.data() {
+            self.conditions.apply(event, &data, &outcome, &self.orders);
             self.market_buys.apply(&data, &outcome, &self.orders, self.market.books());
         }
         let history = &mut self.history;
@@ -250,7 +258,7 @@ impl ExchangeState {
             }
             _ => {}
         }
-        self.record(event, &change, &outcome);
+        self.record(event, &change, &outcome, former_terms);
         if self.serves_customers {
             self.record_administration(event);
         }
@@ -269,15 +277,15 @@ impl ExchangeState {
                 ended: header.timestamp,
                 since: known.since,
                 entered_as: entered_as(known),
-                view: with_cancel_reason(known.view, outcome),
+                view: with_cancel_reason(self.conditions.view_of(known.view), outcome),
             };
             owners.into_iter().for_each(|owner| self.history.push(LogKey::Orders(owner), &finished));
         }
     }
 
     /// Records an event's data for later queries: public trades and, for the API keys that this node serves,
-    /// their requests, executions and balance changes.
-    fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome) {
+    /// their requests, executions and balance changes. `former_terms` are those of a changed order.
+    fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome, former_terms: Option<Terms>) {
         let header = event.header();
         if let Some(trade) = change.trade.filter(|trade| trade.standing == TradeStatus::Done) {
             self.amendments.add_trade(&trade);
@@ -306,7 +314,7 @@ impl ExchangeState {
         for owner in self.owners_of(header.session).collect::<SmallVec<[_; 2]>>() {
             self.record_order(owner, header, &data, outcome);
             if let Owner::Key(trader) = owner {
-                self.record_request(trader, event, &data, outcome);
+                self.record_request(trader, event, &data, former_terms);
             }
         }
         match data {
@@ -391,7 +399,7 @@ impl ExchangeState {
             at: header.timestamp,
             since: known.map_or(Nanos(0), |known| known.since),
             entered_as: known.map(entered_as).unwrap_or_default(),
-            view: with_cancel_reason(view, outcome),
+            view: with_cancel_reason(self.conditions.view_of(view), outcome),
             execution: execution.unwrap_or(NO_EXECUTION),
         };
         // Skip order updates for a participant without an API key, since it cannot have subscribers.
@@ -408,18 +416,17 @@ impl ExchangeState {
         trader: SessionId,
         event: &Event<'_>,
         data: &EventData<'_>,
-        outcome: &Outcome,
+        former_terms: Option<Terms>,
     ) {
-        let (cl_ord_id, request) = match (data, outcome) {
+        let (cl_ord_id, request) = match (data, former_terms) {
             (EventData::Accepted(body), _) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
                 let amount = event.attachments().value().map(|Amount(amount)| amount);
-                (cl_ord_id, ExecutedRequest::Placed { order, terms, amount })
+                (cl_ord_id, ExecutedRequest::Placed { order, terms: folded_by(event, terms), amount })
             }
-            (EventData::Replaced(_), Outcome::Changed { before, after, .. }) => {
-                let (before, order, after, cl_ord_id) =
-                    (before.terms, after.order, after.terms, after.cl_ord_id);
-                (cl_ord_id, ExecutedRequest::Changed { order, before, after })
+            (EventData::Replaced(body), Some(before)) if !body.is_trigger() => {
+                let OrderView { order, terms, cl_ord_id, .. } = body.order;
+                (cl_ord_id, ExecutedRequest::Changed { order, before, after: folded_by(event, terms) })
             }
             (EventData::Cancelled(body), _) if !{ body.request }.is_empty() => {
                 (body.request, ExecutedRequest::Cancelled { order: body.order.order })
@@ -611,6 +618,12 @@ impl ExchangeState {
         for (_, order) in self.by_account.range((account, *ALL.start())..=(account, *ALL.end())) {
             let Some((_, mut resting)) = self.market.books().order(*order) else { continue };
             resting.price = self.market_buys.0.get(order).copied().unwrap_or(resting.price);
+            if let Some(Condition::StopLoss(stop_loss)) =
+                Condition::of(&self.conditions.terms_of(&resting.view))
+                && stop_loss.is_triggered == 0
+            {
+                resting.price = stop_loss.highest_price(resting.price);
+            }
             let Some(instrument) = self.orders.instrument({ resting.view.terms }.instrument) else {
                 continue;
             };

@@ -54,6 +54,12 @@ pub enum AttachmentKind {
     FirstHolding = 0x0B,
     /// [`IdempotentCancel`].
     IdempotentCancel = 0x0C,
+    /// [`StopLoss`](crate::stops::StopLoss).
+    StopLoss = 0x0D,
+    /// [`Trail`](crate::stops::Trail).
+    Trail = 0x0E,
+    /// [`TrailedStop`](crate::stops::TrailedStop).
+    TrailedStop = 0x0F,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].

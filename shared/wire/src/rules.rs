@@ -237,4 +237,6 @@ behaviours! {
     cancels_in_slices since 9;
     /// Datagrams and journals leave out the zeros of messages. Earlier releases cannot read that form.
     packs_messages since 9;
+    /// A limit order can have a stop-loss, and a stop order can trail the price.
+    has_stop_conditions since 9;
 }

@@ -171,6 +171,8 @@ impl ExpectedReport {
             EventData::Filled(filled) => (filled.order, b"F"),
             EventData::Cancelled(cancelled) if is_expiry(cancelled.reason) => (cancelled.order, b"C"),
             EventData::Cancelled(cancelled) => (cancelled.order, b"4"),
+            EventData::Replaced(replaced) if replaced.precedes_trigger() => return None,
+            EventData::Replaced(replaced) if replaced.is_trigger() => (replaced.order, b"D"),
             EventData::Replaced(replaced) => (replaced.order, b"5"),
             EventData::Triggered(triggered) => (triggered.order, b"D"),
             EventData::Restated(restated) => (restated.order, b"D"),

@@ -5,6 +5,8 @@
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day. Histories take `since`, `limit`, and the params `until` and `paginate`.
+`stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
+former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop. Both kinds last until cancelled.
 An order's `fee` and a ticker's `quoteVolume` cost further requests. The options `fetchOrderFees` and `fetchQuoteVolume` turn them off.
 """
 
@@ -42,6 +44,7 @@ TIMES_IN_FORCE = {
     "OPG": "atTheOpen", "CLS": "atTheClose",
 }
 SELF_TRADE = {"NONE": "allow", "EXPIRE_TAKER": "cancelNewest", "EXPIRE_MAKER": "cancelOldest", "EXPIRE_BOTH": "cancelBoth"}
+STOP_PARAMS = ["triggerPrice", "stopPrice", "stopLossPrice", "takeProfitPrice", "trailingPercent", "trailingAmount"]
 
 
 class DayEnded(BaseError):
@@ -104,7 +107,8 @@ class lockstep(Exchange):
     def describe(self):
         calls = [
             "cancelAllOrders", "cancelAllOrdersAfter", "cancelOrder", "createMarketBuyOrderWithCost", "createMarketOrderWithCost",
-            "createMarketSellOrderWithCost", "createOrder", "createOrders", "createPostOnlyOrder", "editOrder", "fetchBalance",
+            "createMarketSellOrderWithCost", "createOrder", "createOrders", "createPostOnlyOrder", "createStopLossOrder",
+            "createTrailingAmountOrder", "createTrailingPercentOrder", "editOrder", "fetchBalance",
             "fetchClosedOrders", "fetchLedger", "fetchMarkets", "fetchMyTrades", "fetchOHLCV", "fetchOpenOrders", "fetchOrder",
             "fetchOrderBook", "fetchOrders", "fetchTicker", "fetchTickers", "fetchTime", "fetchTrades", "fetchTradingFee", "fetchTradingFees",
         ]
@@ -377,6 +381,27 @@ class lockstep(Exchange):
 
     # -- orders ------------------------------------------------------------------------------------------------
 
+    def prices(self, symbol: str, limit: float | None, params: dict) -> dict[str, str | int]:
+        """Translates an order's limit and ccxt's unified params for stops into the API's fields."""
+        stop = params.get("triggerPrice") or params.get("stopPrice") or params.get("stopLossPrice")
+        if (target := params.get("takeProfitPrice")) is None:
+            named = {"price": limit, "stopPrice": stop}
+        elif params.get("stopLossPrice") is None:
+            raise InvalidOrder(f"{self.id} takeProfitPrice needs a stopLossPrice; without one, place a limit order")
+        else:
+            named = {"price": target, "stopLossPrice": params["stopLossPrice"], "stopLossLimit": limit}
+        fields: dict[str, str | int] = {name: self.price_to_precision(symbol, at) for name, at in named.items() if at is not None}
+        market = self.market(symbol)
+        if params.get("trailingAmount") is not None and market["info"]["ticks"]:
+            raise InvalidOrder(f"{self.id} {symbol} has a tick that depends on the price: use trailingPercent instead of trailingAmount")
+        for param, field, unit in ("trailingPercent", "trailingBasisPoints", "0.01"), ("trailingAmount", "trailingTicks", market["info"]["tick"]):
+            if params.get(param) is not None:
+                distance, rest = divmod(Decimal(str(params[param])), Decimal(unit))
+                if rest or distance < 1:
+                    raise InvalidOrder(f"{self.id} {param} must be a positive multiple of {unit}")
+                fields[field] = int(distance)
+        return fields
+
     def order_request(self, symbol, type, side, amount, price=None, params={}):
         market, type, side = self.market(symbol), str(type).lower(), str(side).lower()
         if type not in ("limit", "market"):
@@ -386,13 +411,12 @@ class lockstep(Exchange):
             request["amount"] = self.cost_to_precision(symbol, params["cost"])
         else:
             request["quantity"] = self.amount_to_precision(symbol, amount)
-        stop = params.get("triggerPrice") or params.get("stopPrice")
-        request["orderType"] = {("limit", False): "limit", ("market", False): "market", ("limit", True): "stopLimit",
-                                ("market", True): "stop"}[type, stop is not None]
-        if type == "limit":
-            request["price"] = self.price_to_precision(symbol, price)
-        if stop is not None:
-            request["stopPrice"] = self.price_to_precision(symbol, stop)
+        if type == "limit" and price is None:
+            raise InvalidOrder(f"{self.id} a limit order needs a price")
+        request |= self.prices(symbol, price if type == "limit" else None, params)
+        is_stop = not request.keys().isdisjoint(["stopPrice", "trailingTicks", "trailingBasisPoints"])
+        request["orderType"] = {(True, False): "limit", (False, False): "market", (True, True): "stopLimit",
+                                (False, True): "stop"}["price" in request, is_stop]
         time_in_force = params.get("timeInForce")
         if params.get("postOnly") or params.get("post_only") or str(time_in_force).upper() == "PO":
             request["postOnly"] = True
@@ -402,7 +426,7 @@ class lockstep(Exchange):
                 raise InvalidOrder(f"{self.id} timeInForce must be PO or one of {', '.join(TIMES_IN_FORCE)}")
         if prevention := params.get("selfTradePrevention"):
             request["selfTradePrevention"] = SELF_TRADE.get(prevention, prevention)
-        own = ["clientOrderId", "cost", "triggerPrice", "stopPrice", "postOnly", "post_only", "timeInForce", "selfTradePrevention"]
+        own = ["clientOrderId", "cost", *STOP_PARAMS, "postOnly", "post_only", "timeInForce", "selfTradePrevention"]
         return {**request, **self.omit(params, own)}
 
     def create_order(self, symbol, type, side, amount, price=None, params={}):
@@ -462,11 +486,9 @@ class lockstep(Exchange):
 
     def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
         self.load_markets()
-        request = dict(params)
+        request = self.omit(params, STOP_PARAMS) | self.prices(symbol, price, params)
         if amount is not None:
             request["quantity"] = self.amount_to_precision(symbol, amount)
-        if price is not None:
-            request["price"] = self.price_to_precision(symbol, price)
         return self.order_with_fee(self.call_order("PUT", id, request), self.market(symbol))
 
     def cancel_order(self, id, symbol=None, params={}):
@@ -536,6 +558,7 @@ class lockstep(Exchange):
             "type": "market" if order["orderType"] in ("market", "stop") else "limit", "side": order["side"],
             "timeInForce": "PO" if order["postOnly"] else lasting[order["timeInForce"]], "postOnly": order["postOnly"],
             "price": order["price"], "triggerPrice": order["stopPrice"], "average": order["averagePrice"],
+            "stopLossPrice": order.get("stopLossPrice"), "takeProfitPrice": order["price"] if order.get("stopLossTriggered") is False else None,
             "amount": order["quantity"], "filled": order["filledQuantity"], "remaining": order["remainingQuantity"],
             "status": statuses[order["status"]], "info": order,
         }, market)

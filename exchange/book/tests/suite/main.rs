@@ -5,3 +5,4 @@
 mod against_a_model;
 mod behaviour;
 mod no_allocation;
+mod trailing;

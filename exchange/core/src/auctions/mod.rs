@@ -102,6 +102,7 @@ impl Exchange {
             left -= qty;
             self.match_pair(buy, sell, price, Qty(qty), market, context);
         }
+        self.stop_index.follow(id, price);
         let instrument = self.instruments.existing(id);
         (instrument.last, instrument.reference) = (price, price);
         if self.rules.busts_restore_prices() {

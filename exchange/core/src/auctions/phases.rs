@@ -102,6 +102,9 @@ impl Exchange {
                 self.cancel_after_opening(id, context);
                 let instrument = *self.instruments.existing(id);
                 context.traded_range = (instrument.last.0 != 0).then_some((instrument.last, instrument.last));
+                if instrument.last.0 != 0 {
+                    self.stop_index.handle_trades(id, instrument.last, instrument.last);
+                }
                 self.trigger_stops(&instrument.market, context);
             }
             Phase::ClosingAuction => self.join_closing_auction(id),

@@ -14,6 +14,7 @@ use wire::command::{Phase, Terms};
 use wire::event::{CancelReason, RejectReason, VerificationChanged};
 use wire::extra::{SetFeeTier, SetMarket};
 use wire::market::{FeeTier, Fees, MAX_FEE_TIERS, MarketTerms, common_step};
+use wire::stops::StopLoss;
 use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, ParticipantId};
 
 impl Exchange {
@@ -68,7 +69,11 @@ impl Exchange {
         }
         for slot in &slots {
             let Terms { price, stop_price, .. } = *self.orders.order(*slot).terms();
-            terms.grid = common_step(common_step(terms.grid, price), stop_price);
+            let stop_loss =
+                StopLoss::waiting(self.echoes.get(self.orders.record(*slot).echo)).unwrap_or_default();
+            terms.grid = [price, stop_price, stop_loss.stop_price, stop_loss.limit]
+                .into_iter()
+                .fold(terms.grid, common_step);
             self.orders.leave(*slot);
         }
         self.instruments.set_market_terms(id, terms, before.base_digits);

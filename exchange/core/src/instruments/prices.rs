@@ -155,6 +155,9 @@ impl Exchange {
             (instrument.last, instrument.reference) = (last.price, reference);
             instrument.announce_bands(act, context);
             context.events.attach(AttachmentBuffer::of(&LastPrice(last.price)).get());
+            if last.price != Price(0) {
+                self.stop_index.follow(id, last.price);
+            }
         }
     }
 

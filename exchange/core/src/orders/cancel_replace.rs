@@ -16,12 +16,14 @@ use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::expiry::{Expiry, Timer};
 use crate::orders::market_orders::{Taker, Valuation};
 use crate::orders::new_order::Arrival;
+use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
 use wire::attachment::NamedOrder;
 use wire::command::{CancelOrder, Phase, ReplaceOrder, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, CancelRejected, OrderStatus, RejectReason, Replaced, ResponseTo};
 use wire::extension::{Extended, GatewayRefusal};
+use wire::stops::StopLoss;
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, Qty, RefusalText, SessionId};
 
 /// The order that a cancel or replace request refers to.
@@ -55,6 +57,7 @@ struct Replacement {
     funded_at: Price,
     leaves: Qty,
     keeps_priority: bool,
+    condition: StopCondition,
 }
 
 impl Exchange {
@@ -170,7 +173,10 @@ impl Exchange {
         let id = self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Open(slot), context.seq);
         self.cl_ord_ids.set_state(old, ClOrdIdState::Redirect(id));
         // A replace restates the whole order, so its attachments supersede the old ones.
-        let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
+        let mut echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
+        if !change.condition.is_none() {
+            echo = self.echo_with(echo, change.condition);
+        }
         self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
         let (addressee, subject) = (Addressee { session, echo }, self.orders.order(slot).subject());
         if change.leaves == Qty(0) {
@@ -206,6 +212,10 @@ impl Exchange {
             }
             if timed {
                 self.reschedule_expiry(slot);
+            }
+            if !change.condition.is_none() {
+                self.unindex_condition(slot);
+                self.index_condition(slot);
             }
             self.accounts.change_open_qty(&market, was, before, Qty(0));
             self.accounts.change_open_qty(&market, is, Qty(0), change.leaves);
@@ -414,6 +424,10 @@ impl Exchange {
         // The minimum quantity applies only when an order is first entered, so leave it out of the checks on
         // a replace.
         terms.min_qty = Qty(0);
+        let (had, mut condition) = (self.condition_of(slot), StopCondition::of(context.attachments));
+        if !had.is_none() || !condition.is_none() {
+            condition = self.replaced_condition(slot, condition, &mut terms)?;
+        }
         if !checks::is_supported_combination(&terms) {
             return Err(RejectReason::UnsupportedOrder);
         }
@@ -443,11 +457,16 @@ impl Exchange {
                 funded_at: order.funded_at,
                 leaves: Qty(0),
                 keeps_priority: false,
+                condition,
             });
         }
         checks::check_bands(instrument, &terms)?;
         if order.ladder == LadderKind::Stop {
             checks::check_stop_waits(instrument, &terms, self.rules)?;
+        }
+        if let Some(stop_loss) = condition.stop_loss.filter(|stop_loss| stop_loss.is_triggered == 0) {
+            let before = had.stop_loss.map(|before: StopLoss| before.as_stop(own));
+            self.check_stop_loss(instrument, stop_loss, &terms, before.as_ref())?;
         }
         if !self.rules.forgets_old_ids() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
@@ -472,8 +491,9 @@ impl Exchange {
             let taker = Taker { terms: &terms, limit, participant: order.participant, fees: order.fees, qty };
             self.value_market_order(instrument, &taker, false, context)
         } else {
-            let value = if holding.is_some() { notional_value(market, limit, qty) } else { 0 };
-            Valuation { funded_at: limit, value, cost: 0 }
+            let funded_at = condition.funding_price(side, limit);
+            let value = if holding.is_some() { notional_value(market, funded_at, qty) } else { 0 };
+            Valuation { funded_at, value, cost: 0 }
         };
         let funded_at = if keeps_priority && order.is_unpriced() { order.funded_at } else { funded_at };
         let request = RiskRequest { side, qty, value, open: leaves, before: Some(before) };
@@ -502,7 +522,7 @@ impl Exchange {
                 }
             }
         }
-        let change = Replacement { terms, limit, funded_at, leaves, keeps_priority };
+        let change = Replacement { terms, limit, funded_at, leaves, keeps_priority, condition };
         if order.ladder == LadderKind::Book
             && !keeps_priority
             && self.would_match(&change.terms, limit, market)

@@ -8,6 +8,7 @@ use std::hint::select_unpredictable;
 use wire::command::{InstrumentTerms, OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
 use wire::market::MarketTerms;
+use wire::stops::StopLoss;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{Money, Nanos, Price, Qty, Rules};
 
@@ -42,6 +43,22 @@ impl InstrumentChecks {
         let terms = &normalize(terms);
         check_against_instrument(&self.instrument, terms, now, || {
             check_further_terms(&self.instrument, &self.market, terms, None)
+        })
+    }
+
+    /// Runs the checks on the stop-loss of a new limit order. `last` is the instrument's last price.
+    ///
+    /// # Errors
+    /// Returns the reason with which the engine would reject the order.
+    pub fn check_stop_loss(
+        &self,
+        stop_loss: StopLoss,
+        terms: &Terms,
+        last: Price,
+    ) -> Result<(), RejectReason> {
+        let instrument = &Instrument { last, ..self.instrument };
+        check_stop_loss(instrument, stop_loss, terms, |stop| {
+            check_further_terms(instrument, &self.market, stop, None)
         })
     }
 }
@@ -336,4 +353,25 @@ pub(crate) fn check_stop_waits(
         && instrument.market.phase == Phase::Continuous
         && is_stop_reached(terms, instrument.last);
     if is_rejected { Err(RejectReason::StopPriceRefused) } else { Ok(()) }
+}
+
+/// Checks a stop-loss like a stop order, and that the last price lies between its stop price and the order's
+/// limit. `check_further` must run [`check_further_terms`] on the stop order's terms.
+pub(crate) fn check_stop_loss(
+    instrument: &Instrument,
+    stop_loss: StopLoss,
+    terms: &Terms,
+    check_further: impl FnOnce(&Terms) -> Result<(), RejectReason>,
+) -> Result<(), RejectReason> {
+    let stop = stop_loss.as_stop(terms);
+    // The expiry is that of the order, which has passed its own check.
+    check_numbers(instrument, &stop, Nanos(0))?;
+    if instrument.market.has_further_checks {
+        check_further(&stop)?;
+    }
+    check_bands(instrument, &stop)?;
+    // The last price may equal the limit, as it does after a partial fill.
+    let last = Some(instrument.last).filter(|last| *last != Price(0)).unwrap_or(terms.price);
+    let is_past_limit = last != { terms.price } && super::accepts(terms.side, terms.price, last);
+    if is_past_limit || is_stop_reached(&stop, last) { Err(RejectReason::StopPriceRefused) } else { Ok(()) }
 }

@@ -100,6 +100,22 @@ impl Echoes {
         id
     }
 
+    /// Exchanges the caller's reference to the attachments `id` for one to a copy that has `value`, in place of
+    /// any earlier value of its kind.
+    pub(crate) fn replace_value<T: Attachment>(&mut self, id: EchoId, value: &T) -> EchoId {
+        let mut all = std::mem::take(&mut self.scratch);
+        all.set(self.get(id));
+        if all.get().get(T::KIND).is_some() {
+            all.replace(value)
+        } else {
+            all.add(value)
+        }
+        let copy = self.keep(all.get());
+        self.scratch = all;
+        self.release(id);
+        copy
+    }
+
     #[inline]
     pub(crate) fn get(&self, id: EchoId) -> Attachments<'_> {
         self.entries.get(id.0 as usize).map_or(Attachments::NONE, |echo| echo.attachments.get())

@@ -13,6 +13,7 @@ use crate::instruments::MatchingTerms;
 use crate::instruments::prices::DatedPrice;
 use crate::orders::market_orders::{Taker, cost};
 use crate::orders::new_order::Arrival;
+use crate::orders::stop_index::trigger_rank;
 use crate::orders::trades::{Trade, TradeParty};
 use crate::orders::{LadderKind, Order, Subject, accepts};
 use book::Slot;
@@ -262,6 +263,9 @@ impl Exchange {
             let (least, most) = if BUYS { (first, price) } else { (price, first) };
             let (low, high) = context.traded_range.unwrap_or((least, most));
             context.traded_range = Some((low.min(least), high.max(most)));
+            if !self.stop_index.is_empty() {
+                self.stop_index.handle_trades(market.id, first, price);
+            }
             let instrument = self.instruments.existing(market.id);
             if market.has_corridor && instrument.prices.static_reference == Price(0) {
                 instrument.prices.static_reference = first;
@@ -444,7 +448,7 @@ impl Exchange {
         }
         if left == Qty(0) {
             self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Filled, &order.view);
-            self.cancel_expiry(slot);
+            self.cancel_triggers(slot);
             self.session_orders.remove(slot, &mut self.orders);
             self.orders.vacate(slot);
         }
@@ -597,6 +601,20 @@ impl Exchange {
         SelfTradeAction::Continue
     }
 
+    /// The stop price and slot of the stop that is next to trigger on a side. At equal prices, stop-losses and
+    /// trailing stops go first. The first stop price of a trailing stop, at which it is on the ladder, therefore
+    /// never selects it.
+    #[inline(always)]
+    fn first_stop(&self, market: &MatchingTerms, side: Side) -> Option<(Price, Slot)> {
+        let on_ladder =
+            self.orders.best(market.stops(side)).map(|level| (market.price(level.key()), level.first()));
+        if self.stop_index.is_empty() {
+            return on_ladder;
+        }
+        let candidates = [self.stop_index.first(market.id, side), on_ladder].into_iter().flatten();
+        candidates.min_by_key(|(stop_price, _)| trigger_rank(side, *stop_price))
+    }
+
     /// Triggers the stop orders whose stop price has been reached, one at a time, since each can trade and
     /// trigger others. Before each stop, pulls any quotes whose market-maker protection has tripped.
     pub(crate) fn trigger_stops(&mut self, market: &MatchingTerms, context: &mut CommandContext<'_>) {
@@ -604,16 +622,23 @@ impl Exchange {
             if self.protections.has_due() {
                 self.pull_quotes(context);
             }
-            let first = |side| self.orders.best(market.stops(side));
-            let buy = first(Side::Buy).filter(|level| market.price(level.key()) <= high);
-            let sell = first(Side::Sell).filter(|level| market.price(level.key()) >= low);
-            let slots = [buy, sell].into_iter().flatten().map(|level| level.first());
-            let Some(slot) = slots.min_by_key(|slot| self.orders.record(*slot).id()) else { break };
+            let buy = self.first_stop(market, Side::Buy).filter(|(stop_price, _)| *stop_price <= high);
+            let sell = self.first_stop(market, Side::Sell).filter(|(stop_price, _)| *stop_price >= low);
+            let next =
+                [buy, sell].into_iter().flatten().min_by_key(|(_, slot)| self.orders.record(*slot).id());
+            let Some((stop_price, slot)) = next else { break };
             if self.pending_cancels.has(slot) {
                 self.report_pending(slot, context);
                 continue;
             }
-            let mut order = self.remove_order(slot);
+            let (condition, mut order) = (self.condition_of(slot), self.remove_order(slot));
+            if let Some(stop_loss) = condition.stop_loss {
+                self.trigger_stop_loss(order, stop_loss, market, context);
+                continue;
+            }
+            if condition.trail.is_some() {
+                self.fix_trailing_stop(&mut order, stop_price);
+            }
             self.report_crossed(order.terms(), |_| order.participant, context);
             let is_continuous = self.instruments.existing(market.id).market.phase == Phase::Continuous;
             self.trigger(&mut order, market, is_continuous, context);

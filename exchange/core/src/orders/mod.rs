@@ -17,6 +17,8 @@ pub(crate) mod participant_orders;
 pub(crate) mod pending_cancels;
 pub(crate) mod recent_mass_cancels;
 pub(crate) mod status;
+pub(crate) mod stop_conditions;
+pub(crate) mod stop_index;
 pub(crate) mod trades;
 
 use crate::accounts::HoldingId;

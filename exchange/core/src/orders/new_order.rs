@@ -18,6 +18,7 @@ use crate::orders::echoes::EchoId;
 use crate::orders::eviction::ClOrdIdUse;
 use crate::orders::expiry::Timer;
 use crate::orders::market_orders::{Taker, Valuation};
+use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{LadderKind, Order, SessionLinks, accepts};
 use book::Slot;
 use cluster::planted::is_poison;
@@ -90,22 +91,34 @@ impl Exchange {
             );
         }
         let completed;
-        let (command, rejection) = if context.attachments.is_empty() {
-            (command, None)
+        let (command, condition, rejection) = if context.attachments.is_empty() {
+            (command, StopCondition::NONE, None)
         } else {
             completed = self.complete_order(command, context);
-            (completed.as_ref().unwrap_or(command), completed.err())
+            match &completed {
+                Ok((command, condition)) => (command, *condition, None),
+                Err(reason) => (command, StopCondition::NONE, Some(*reason)),
+            }
         };
         let terms = checks::normalize(&command.terms);
         let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
-        let admission = match self.check_new_order(command, &terms, &key, rejection, context) {
+        let admission = match self.check_new_order(
+            command,
+            &terms,
+            rejection.map_or(Ok(condition), Err),
+            &key,
+            context,
+        ) {
             Ok(admission) => admission,
             Err(Rejection { reason, original }) => {
                 return self.report_rejection(command, reason, original, context);
             }
         };
         let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
-        let echo = self.echoes.insert(context.attachments);
+        let mut echo = self.echoes.insert(context.attachments);
+        if !condition.is_none() {
+            echo = self.echo_with(echo, condition);
+        }
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         self.report_change(context, order.addressee(), order.subject(), &Accepted { order: order.view });
         self.route_order(&mut order, &admission.market, Arrival::New, context);
@@ -156,24 +169,27 @@ impl Exchange {
         order
     }
 
-    /// Applies the command's attachments: converts an order by cash amount to a quantity, or returns the
-    /// gateway's reason for rejecting the order. The caller reports such an error only if the session and
+    /// Applies the command's attachments: converts an order by cash amount to a quantity and completes its stop
+    /// condition, or returns the reason for rejecting the order. The caller reports such an error only if the session and
     /// ClOrdID checks pass.
     #[inline(never)]
     fn complete_order(
         &self,
         order: &NewOrder,
         context: &CommandContext<'_>,
-    ) -> Result<NewOrder, RejectReason> {
+    ) -> Result<(NewOrder, StopCondition), RejectReason> {
         if let Some(rejection) = context.attachments.get(AttachmentKind::Refusal) {
             let reason = RejectReason::try_read_from_prefix(rejection);
             return Err(reason.map_or(RejectReason::UnsupportedOrder, |(reason, _)| reason));
         }
-        let Some(Amount(amount)) = context.attachments.value() else { return Ok(*order) };
-        Ok(NewOrder {
-            terms: Terms { qty: self.quantity_for(order, amount, context)?, ..order.terms },
-            ..*order
-        })
+        let (mut terms, mut condition) = (order.terms, StopCondition::of(context.attachments));
+        if let Some(Amount(amount)) = context.attachments.value() {
+            terms.qty = self.quantity_for(order, amount, context)?;
+        }
+        if !condition.is_none() {
+            condition = self.complete_condition(condition, &mut terms, None)?;
+        }
+        Ok((NewOrder { terms, ..*order }, condition))
     }
 
     /// Reports a rejected order. Since rules version 2, the rejection of a duplicate ClOrdID includes the
@@ -213,8 +229,8 @@ impl Exchange {
         &mut self,
         command: &NewOrder,
         terms: &Terms,
+        condition: Result<StopCondition, RejectReason>,
         key: &ClOrdIdKey,
-        rejection: Option<RejectReason>,
         context: &CommandContext<'_>,
     ) -> Result<Admission, Rejection> {
         let session = command.session;
@@ -227,8 +243,7 @@ impl Exchange {
         if !self.is_unused_id(key, context.own_id()) {
             self.reject_used(command, context)?;
         }
-        rejection.map_or(Ok(()), Err)?;
-        Ok(self.check_terms(session, command.account, terms, context)?)
+        Ok(self.check_terms(session, command.account, terms, condition?, context)?)
     }
 
     /// Checks a new order against its instrument, the capacity limits, and its account's permission, risk
@@ -239,6 +254,7 @@ impl Exchange {
         session: SessionId,
         number: AccountId,
         terms: &Terms,
+        condition: StopCondition,
         context: &CommandContext<'_>,
     ) -> Result<Admission, RejectReason> {
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
@@ -250,6 +266,9 @@ impl Exchange {
         let ladder = initial_ladder(market.phase, terms);
         if ladder == LadderKind::Stop {
             checks::check_stop_waits(instrument, terms, self.rules)?;
+        }
+        if let Some(stop_loss) = condition.stop_loss {
+            self.check_stop_loss(instrument, stop_loss, terms, None)?;
         }
         let participant = self.sessions.participant(session);
         let rests = ladder != LadderKind::Book
@@ -279,8 +298,9 @@ impl Exchange {
                     context,
                 )
             } else {
-                let value = if requires_account { notional_value(&market, limit, qty) } else { 0 };
-                Valuation { funded_at: limit, value, cost: 0 }
+                let funded_at = condition.funding_price(side, limit);
+                let value = if requires_account { notional_value(&market, funded_at, qty) } else { 0 };
+                Valuation { funded_at, value, cost: 0 }
             };
         let request = RiskRequest { side, qty, value, open: qty, before: None };
         let mut money = 0;
@@ -514,7 +534,7 @@ impl Exchange {
     ) {
         let reason = self.pending_cancels.take_reason(slot).unwrap_or(reason);
         self.orders.leave(slot);
-        self.cancel_expiry(slot);
+        self.cancel_triggers(slot);
         let mut order = self.orders.order(slot);
         let market = &self.instruments.existing(order.instrument()).market;
         close_order(&mut order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);

@@ -2,6 +2,7 @@
 //! order.
 
 use crate::exchange::{CommandContext, Exchange};
+use crate::orders::Addressee;
 use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder};
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::{OrderScope, OwnOrders};
@@ -66,8 +67,8 @@ impl Exchange {
         match order {
             KnownOrder::Open(slot) => {
                 let order = self.orders.order(slot);
-                let (addressee, body) =
-                    (order.addressee(), StatusReported { order: order.view, asked, request });
+                let addressee = Addressee { echo: self.status_echo(slot), ..order.addressee() };
+                let body = StatusReported { order: order.view, asked, request };
                 if resent {
                     self.report_order_with(
                         context,
@@ -78,6 +79,7 @@ impl Exchange {
                 } else {
                     self.report_order_with(context, addressee, [asked, request], &body);
                 }
+                self.echoes.release(addressee.echo);
             }
             KnownOrder::Closed(id) => {
                 let current = *self.cl_ord_ids.get(id);
@@ -130,13 +132,15 @@ impl Exchange {
             let report = |exchange: &mut Self, slot, total| {
                 nth += 1;
                 let order = exchange.orders.order(slot);
-                let (addressee, order) = (order.addressee(), order.view);
+                let (addressee, order) =
+                    (Addressee { echo: exchange.status_echo(slot), ..order.addressee() }, order.view);
                 exchange.report_order_with(
                     context,
                     addressee,
                     [request],
                     &MassStatusReported { order, request, total, nth },
                 );
+                exchange.echoes.release(addressee.echo);
             };
             self.for_each_order(OrderScope::Session(session), |order| own.has(order), report)
         });

@@ -9,6 +9,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::echoes::EchoId;
 use crate::orders::new_order::{Arrival, new_view};
+use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{Addressee, QuoteKey};
 use book::Slot;
 use wire::attachment::Attachment;
@@ -215,7 +216,7 @@ impl Exchange {
         if self.cl_ord_ids.find(&key).is_some() {
             return Err(RejectReason::DuplicateClOrdId);
         }
-        let admission = self.check_terms(session, account, &terms, context)?;
+        let admission = self.check_terms(session, account, &terms, StopCondition::NONE, context)?;
         let (view, echo) = (
             new_view(OrderId::of_quote(accepted), terms, cl_ord_id, account),
             self.keep_attachments(entry, context),

@@ -47,7 +47,7 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 ///   and kill switches, API keys; the ledger's bounds, rights and links; base assets, tick tables, fees, and
 ///   customer settings
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
-/// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, pending mass cancels
+/// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, trailing stops, pending mass cancels
 pub const SNAPSHOT_VERSION: u32 = 13;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;

@@ -3,15 +3,16 @@
 use super::{SnapshotError, read_section, write_section};
 use crate::exchange::Exchange;
 use crate::orders::pending_cancels::{CancelResult, PendingCancel};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
 use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
-use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, ReportSeq, Seq, SessionId};
+use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, Price, ReportSeq, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
     ConfirmedRecord { session: SessionId, report: ReportSeq, }
     PendingCancelRecord { reason: CancelReason, last_slice: Seq, last_slice_at: Nanos, }
+    TrailingStopRecord { order: OrderId, best: Price, }
     ClientResultRecord { session: SessionId, agent: SessionId, body: MassCancelled, }
 }
 
@@ -20,6 +21,10 @@ impl Exchange {
         write_section(to, self.mass_cancels.iter())?;
         let confirmed = self.sessions.confirmed.iter();
         write_section(to, confirmed.map(|(&session, &report)| ConfirmedRecord { session, report }))?;
+        write_section(
+            to,
+            self.stop_index.best_prices().map(|(order, best)| TrailingStopRecord { order, best }),
+        )?;
         let (last_slice, last_slice_at) = self.pending_cancels.last_slice;
         let queue = self.pending_cancels.queue.iter();
         write_section(
@@ -99,6 +104,29 @@ impl Exchange {
             self.sessions.get(session)?;
             self.sessions.confirmed.insert(session, report).is_none().then_some(())
         })?;
+        self.read_stop_conditions(from)?;
         self.read_pending_cancels(from)
+    }
+
+    /// Rebuilds the index of stop-losses and trailing stops from the orders' attachments.
+    fn read_stop_conditions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+        let conditions =
+            self.orders.records().map(|(slot, order)| (order.id(), slot, self.condition_of(slot)));
+        let mut trailing = BTreeMap::new();
+        for (order, slot, condition) in conditions.filter(|(.., it)| !it.is_none()).collect::<Vec<_>>() {
+            if condition.trail.is_some() {
+                trailing.insert(order, slot);
+            } else {
+                self.index_condition(slot);
+            }
+        }
+        // Within a side, the records are in ascending order.
+        let mut latest = BTreeMap::new();
+        read_section(from, "trailing stops", |TrailingStopRecord { order, best }| {
+            let slot = trailing.remove(&order)?;
+            let record = self.orders.record(slot);
+            let earlier = latest.insert((record.instrument(), record.side()), order);
+            (earlier < Some(order) && best > Price(0)).then(|| self.restore_trailing_stop(slot, best))?
+        })
     }
 }

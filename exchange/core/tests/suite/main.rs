@@ -31,6 +31,7 @@ mod rules_orders;
 mod rules_prices;
 mod rules_slices;
 mod rules_status;
+mod rules_stop_conditions;
 mod rules_supervision;
 mod sessions;
 mod snapshot;

@@ -263,6 +263,10 @@ tags! {
     DYNAMIC_CORRIDOR = 5051, "DynamicCorridor";
     AUCTION_CORRIDOR = 5052, "AuctionCorridor";
     MINIMUM_VALUE = 5053, "MinimumValue";
+    STOP_LOSS_PX = 5054, "StopLossPx";
+    STOP_LOSS_LIMIT_PX = 5055, "StopLossLimitPx";
+    TRAIL_TICKS = 5056, "TrailTicks";
+    TRAIL_BASIS_POINTS = 5057, "TrailBasisPoints";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }

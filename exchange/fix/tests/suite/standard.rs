@@ -8,7 +8,7 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 22] = [
+const EXTENSIONS: [(&str, u32); 30] = [
     ("i", 2964),
     ("i", 5037),
     ("i", 5038),
@@ -23,6 +23,14 @@ const EXTENSIONS: [(&str, u32); 22] = [
     ("c", 5048),
     ("D", 2964),
     ("G", 2964),
+    ("D", 5054),
+    ("D", 5055),
+    ("D", 5056),
+    ("D", 5057),
+    ("G", 5054),
+    ("G", 5055),
+    ("G", 5056),
+    ("G", 5057),
     ("q", 1),
     ("q", 37),
     ("q", 5029),
@@ -88,7 +96,9 @@ fn sent_messages_have_all_required_fields_of_the_standard_and_no_others_than_its
                 assert!(!required || rule.required.contains(tag), "{whose} lacks {tag}");
             }
             for tag in tags_of(rule).into_iter().filter(|tag| !stock::FULL_TERMS.contains(tag)) {
-                assert!(theirs.fields.contains_key(&tag), "{whose} has {tag}");
+                // Only the owner of such an order gets these, and it has sent them itself.
+                let is_condition = (5054..=5057).contains(&tag) && rule.msg_type == "8";
+                assert!(theirs.fields.contains_key(&tag) || is_condition, "{whose} has {tag}");
             }
         }
     }

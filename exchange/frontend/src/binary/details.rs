@@ -1,12 +1,15 @@
-//! Converts an order's parties and short-sale flag. The log stores them as FIX 4.4 fields, so that reports in
-//! both protocols can show them.
+//! Converts an order's parties, short-sale flag and stop condition. The log stores the parties as FIX 4.4
+//! fields, so that reports in both protocols can show them.
 
 use super::requests::Invalid;
 use crate::fix::requests::MAX_ECHOED_BYTES;
 use fix::{Fields, SOH, Version, tags};
 use sbe::details::{OrderDetails, Party, ShortSale};
-use wire::terms::Side;
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, attachment};
+use sbe::orders::OrderTerms;
+use sbe::stops::OrderCondition;
+use wire::stops::{StopLoss, Trail};
+use wire::terms::{OrderType, Side};
+use wire::{AttachmentBuffer, AttachmentKind, Attachments, Price, Rules, attachment};
 
 pub(super) fn attach(
     side: Side,
@@ -72,4 +75,54 @@ pub(super) fn of_report(report: u64, attached: Attachments<'_>) -> Option<OrderD
         }
     }
     (short_sale.is_some() || !parties.is_empty()).then_some(OrderDetails { report, short_sale, parties })
+}
+
+/// Attaches the stop-loss or the trailing distance of a request. The other one must be all zeros.
+pub(super) fn attach_condition(
+    terms: &OrderTerms,
+    stop_loss: StopLoss,
+    trail: Trail,
+    rules: Rules,
+    to: &mut AttachmentBuffer,
+) -> Result<(), Invalid> {
+    match terms.order_type {
+        _ if !rules.has_stop_conditions() => {
+            return Err(
+                "this message begins with rules 9: an operator activates them with `lockstep rules 9`".into(),
+            );
+        }
+        OrderType::Limit if trail == Trail::default() && { stop_loss.stop_price } != Price(0) => {
+            to.add(&stop_loss)
+        }
+        OrderType::Limit => {
+            return Err("a Limit order needs a stopLossPrice, and no trailTicks or trailBasisPoints".into());
+        }
+        OrderType::Stop
+            if trail.is_valid() && stop_loss == StopLoss::default() && terms.stop_price == Price(0) =>
+        {
+            to.add(&trail);
+        }
+        OrderType::Stop => {
+            return Err(
+                "a Stop order needs either trailTicks, or trailBasisPoints below 10000, and no prices".into(),
+            );
+        }
+        _ => return Err("orderType must be Limit for a stop-loss, or Stop for a trailing stop".into()),
+    }
+    Ok(())
+}
+
+/// Builds the `OrderCondition` message that precedes a report, if the order has a stop-loss or trails.
+pub(super) fn condition_of_report(report: u64, attached: Attachments<'_>) -> Option<OrderCondition> {
+    let (stop_loss, trail) = (attached.value::<StopLoss>(), attached.value::<Trail>());
+    let StopLoss { stop_price, limit, is_triggered } = stop_loss.unwrap_or_default();
+    let Trail { ticks, basis_points, .. } = trail.unwrap_or_default();
+    (stop_loss.is_some() || trail.is_some()).then_some(OrderCondition {
+        report,
+        stop_loss_price: stop_price,
+        stop_loss_limit: limit,
+        trail_ticks: ticks,
+        trail_basis_points: basis_points,
+        is_triggered: is_triggered != 0,
+    })
 }

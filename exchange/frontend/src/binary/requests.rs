@@ -31,6 +31,7 @@ use wire::quotes::{
     EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
     QuoteEntry, QuoteSide,
 };
+use wire::stops::{StopLoss, Trail};
 use wire::terms::{CancelWhen, MAX_QUANTITY_DECIMALS};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
@@ -118,6 +119,26 @@ impl RequestReader<'_> {
             }) => {
                 details::attach(terms.side, *short_sale, parties, self.attached)?;
                 self.replace(*terms, *order_id, original_id, request_id)?
+            }
+            ClientMessage::ConditionalOrder(order) => {
+                let stop_loss = StopLoss::new(order.stop_loss_price, order.stop_loss_limit);
+                let trail = Trail {
+                    ticks: order.trail_ticks,
+                    basis_points: order.trail_basis_points,
+                    tick: Price(0),
+                };
+                details::attach_condition(&order.terms, stop_loss, trail, self.rules, self.attached)?;
+                self.new_order(order.terms, order.account, Money(0), &order.request_id)?
+            }
+            ClientMessage::ConditionalReplace(replace) => {
+                let stop_loss = StopLoss::new(replace.stop_loss_price, replace.stop_loss_limit);
+                let trail = Trail {
+                    ticks: replace.trail_ticks,
+                    basis_points: replace.trail_basis_points,
+                    tick: Price(0),
+                };
+                details::attach_condition(&replace.terms, stop_loss, trail, self.rules, self.attached)?;
+                self.replace(replace.terms, replace.order_id, &replace.original_id, &replace.request_id)?
             }
             ClientMessage::MassCancel(cancel) => {
                 let (scope, (instrument, account)) = (cancel.scope, subject(cancel.scope, cancel.subject)?);
@@ -431,6 +452,8 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
     match message {
         ClientMessage::NewOrder(request) => request.on_behalf_of,
         ClientMessage::DetailedOrder(request) => request.on_behalf_of,
+        ClientMessage::ConditionalOrder(request) => request.on_behalf_of,
+        ClientMessage::ConditionalReplace(request) => request.on_behalf_of,
         ClientMessage::DetailedReplace(request) => request.on_behalf_of,
         ClientMessage::CancelOrder(request) => request.on_behalf_of,
         ClientMessage::ReplaceOrder(request) => request.on_behalf_of,
@@ -449,7 +472,8 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
 /// nesting.
 fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
     use ClientMessage::{
-        CancelOrder, DetailedOrder, DetailedReplace, IdempotentMassCancel, MassCancel, NewOrder, ReplaceOrder,
+        CancelOrder, ConditionalOrder, ConditionalReplace, DetailedOrder, DetailedReplace,
+        IdempotentMassCancel, MassCancel, NewOrder, ReplaceOrder,
     };
     let bytes = &*dated.encoded_request;
     let frame = sbe::scan(bytes).map_err(|error| format!("encodedRequest: {error}"))?;
@@ -462,6 +486,8 @@ fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
         | CancelOrder(_)
         | ReplaceOrder(_)
         | DetailedReplace(_)
+        | ConditionalOrder(_)
+        | ConditionalReplace(_)
         | MassCancel(_)
         | IdempotentMassCancel(_)) => Ok(request),
         _ => Err("encodedRequest must be an order, a cancel, a replace or a mass cancel".into()),

@@ -44,6 +44,23 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(FirstAttempt(time)) = attached.value() {
         write!(f, "; first attempted on the trading day of {}", Utc(time))?;
     }
+    if let Some(wire::stops::StopLoss { stop_price, limit, is_triggered }) = attached.value() {
+        write!(
+            f,
+            "; {} at {stop_price}",
+            if is_triggered == 0 { "stop-loss" } else { "triggered stop-loss" }
+        )?;
+        if limit.0 != 0 {
+            write!(f, " with the limit {limit}")?;
+        }
+    }
+    match attached.value() {
+        Some(wire::stops::Trail { ticks: 0, basis_points, .. }) => {
+            write!(f, "; trails by {basis_points} basis points")?
+        }
+        Some(wire::stops::Trail { ticks, .. }) => write!(f, "; trails by {ticks} ticks")?,
+        None => {}
+    }
     if attached.get(AttachmentKind::IdempotentCancel).is_some() {
         f.write_str("; its id is an idempotency key")?;
     }

@@ -10,6 +10,7 @@ mod markets;
 mod orders;
 mod quotes;
 mod sessions;
+mod stop_conditions;
 
 use crate::harness::{Harness, HarnessConfig};
 use gateway::ConnectionId;

@@ -2,11 +2,11 @@
 
 use super::problem::Problem;
 use super::requests::{self, NewOnboardingLink, ServiceAgreement};
-use super::responses::{Account, ConnectedAccount, Debt, OnboardingLink, json};
+use super::responses::{Account, ConnectedAccount, Debt, OnboardingLink, Pending, json};
 use super::values::Amount;
 use super::{Api, Caller, json_response};
 use crate::database::account_statements::{self, Parameters, StatementError};
-use crate::database::{Connection, DatabaseError, account_checks, connected_accounts, debtors};
+use crate::database::{Connection, DatabaseError, account_checks, connected_accounts, debtors, holds};
 use crate::executor::App;
 use crate::executor::provider_calls::ask_about_account;
 use crate::provider::{AccountAction, AccountAnswer};
@@ -161,10 +161,11 @@ async fn show_account(
         Ok::<_, DatabaseError>((
             account_checks::load(connection, &name)?,
             debtors::of_account(connection, &name)?,
+            holds::pending(connection, &name)?,
             connected_accounts::token_of(connection, &name)?,
         ))
     };
-    let (check, debts, token) = api.app.database.run(read).await?;
+    let (check, debts, pending, token) = api.app.database.run(read).await?;
     let connected_account = match token {
         Some(token) => match ask_about_account(&api.app, AccountAction::Ask(&token)).await {
             AccountAnswer::Account(connected) => Some(ConnectedAccount::new(&connected)),
@@ -189,6 +190,7 @@ async fn show_account(
         may_be_paid_out: debts.is_empty() && (limits.is_none() || level == Level::Full),
         connected_account,
         debts: debts.iter().map(Debt::new).collect(),
+        pending: pending.into_iter().map(Pending::new).collect(),
     };
     Ok(json_response(200, json(body).to_string()))
 }

@@ -12,6 +12,7 @@ mod openapi;
 mod pay_outs;
 mod problem;
 mod refunds;
+mod releases;
 mod requests;
 pub(crate) mod responses;
 mod values;
@@ -83,6 +84,7 @@ pub(crate) fn router(
         .route("/v1/webhooks/{provider}", post(webhook))
         .merge(checkouts::routes())
         .merge(refunds::routes())
+        .merge(releases::routes())
         .merge(pay_outs::routes())
         .merge(accounts::routes())
         .merge(buyers::routes())

@@ -8,9 +8,10 @@ use super::values::{
 use crate::card_numbers::contains_card_number;
 use crate::executor::is_own_account;
 use crate::money::{Amount, Currency};
-use crate::pay_in::{Order, Visit};
+use crate::pay_in::{Hold, Order, Visit};
 use crate::policies::Share;
 use crate::provider::Provider;
+use crate::time::Time;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -58,6 +59,20 @@ struct NewPaymentOrder {
     name: Option<ItemName>,
     /// The marketplace's share. Needs `[commission]` in the configuration, which also sets the default.
     commission: Option<Percentage>,
+    /// Hold the seller's proceeds until they are released. Default: false.
+    hold: Option<bool>,
+    /// With `hold`: when whatever is still held is released without a request.
+    #[schema(value_type = Option<values::Time>)]
+    hold_until: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewRelease {
+    /// Unique within the order.
+    pub(super) release_id: Id,
+    /// The amount to release. Default: the rest, including money that a failed refund or a dispute returns later.
+    pub(super) amount: Option<PayableAmount>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -235,6 +250,20 @@ pub(super) fn currency(code: &values::Currency) -> Result<Currency, Problem> {
         .ok_or_else(|| Problem::field("currency", "must be a code of ISO 4217, as in \"USD\""))
 }
 
+/// Reads an order's hold. A deadline may have passed, because a shop sends its checkouts again after a restore.
+fn hold(is_wanted: bool, until: Option<String>) -> Result<Option<Hold>, Problem> {
+    let parse = |text: String| match Time::parse(&text) {
+        _ if !is_wanted => Err(Problem::field("hold_until", "needs \"hold\": true")),
+        Some(time) if time.0 > 0 => Ok(time),
+        _ => Err(Problem::field(
+            "hold_until",
+            "must be a time with its zone, such as \"2026-12-24T09:30:00Z\"",
+        )),
+    };
+    let until = until.map(parse).transpose()?;
+    Ok(is_wanted.then(|| Hold { until, ..Hold::default() }))
+}
+
 /// A shop's checkout request, after validation.
 #[derive(Clone, Debug)]
 pub(crate) struct NewPayment {
@@ -277,7 +306,8 @@ impl NewPayment {
                 .transpose();
             shares.push(share.map_err(|error| Problem::field("commission", format!(": {error}")))?);
             let name = filled(order.name.map(|name| name.0));
-            orders.push(Order { name, ..Order::new(id, seller, payable(&order.amount.0, common)?) });
+            let hold = hold(order.hold == Some(true), order.hold_until)?;
+            orders.push(Order { name, hold, ..Order::new(id, seller, payable(&order.amount.0, common)?) });
         }
         Ok(Self {
             checkout_id: body.checkout_id.0,

@@ -1,17 +1,24 @@
 //! Takes what a restored database has forgotten from the causes that the wallet has stored. This covers what
-//! the provider's records cannot explain: the decisions of staff, and the bookings of reconciliations.
+//! the provider's records cannot explain: the decisions of staff, the releases of holds, and the bookings of reconciliations.
 
 use super::Cause;
-use super::cause::DisputeCause;
+use super::cause::{DisputeCause, Extent};
 use super::difference::Difference;
 use crate::bookings::Author;
 use crate::database::stories::{self, Fact};
-use crate::database::{Connection, DatabaseError, advances, bookings, debtors, disputes, ledger_entries};
+use crate::database::{
+    Connection, DatabaseError, advances, bookings, checkouts, debtors, disputes, ledger_entries,
+};
 use crate::dispute::Dispute;
 use crate::executor::flows::story_of;
 use crate::money::Amount;
+use crate::pay_in::{OrderStatus, Release};
+use crate::shop_webhooks::events;
 use crate::time::Time;
 use crate::wallet::Transfer;
+
+/// Each rejection of a release needs an operator to resend it, so there are never this many.
+const MOST_REFUSALS: u32 = 1000;
 
 /// What an adoption needs beside the operation.
 #[derive(Clone, Debug)]
@@ -36,6 +43,18 @@ pub(super) fn adopt(
         _ if is_booked => Ok(()),
         (Cause::Dispute(part), _) => dispute(connection, part, context),
         (Cause::WriteOff { debtor }, Some(transfer)) => write_off(connection, debtor, &transfer, context),
+        (Cause::HoldRelease { checkout, order, release: name, extent }, Some(transfer)) => {
+            let (name, amount, is_final) = (name.clone(), transfer.amount, *extent == Extent::Rest);
+            let mut attempts = (0..MOST_REFUSALS).map(|refusals| Release {
+                name: name.clone(),
+                amount,
+                is_final,
+                is_done: true,
+                refusals,
+            });
+            let executed = attempts.find(|attempt| attempt.transaction_id(order) == transfer.transaction_id);
+            executed.map_or(Ok(()), |executed| release(connection, [checkout, order], executed, context))
+        }
         (Cause::ManualBooking { mismatch, class, reverses }, Some(transfer)) => {
             let reason = "taken from the wallet after the database was restored".to_owned();
             let author = Author { name: context.author.name.clone(), reason };
@@ -44,6 +63,22 @@ pub(super) fn adopt(
         (Cause::Reconciliation, Some(transfer)) => advances::add(connection, &transfer, at),
         _ => Ok(()),
     }
+}
+
+fn release(
+    connection: &mut Connection,
+    [checkout, order]: [&str; 2],
+    executed: Release,
+    context: &Context,
+) -> Result<(), DatabaseError> {
+    let Some(before) = checkouts::load(connection, checkout)? else { return Ok(()) };
+    let (mut after, is_paid) =
+        (before.clone(), before.order(order).is_some_and(|order| order.status == OrderStatus::Success));
+    let Some(hold) = after.hold_mut(order).filter(|_| is_paid) else { return Ok(()) };
+    hold.confirm(executed);
+    after.wake(context.now);
+    checkouts::store(connection, &before, &after, &context.clearing, context.now)?;
+    events::publish(connection, &before, &after, context.now)
 }
 
 fn write_off(

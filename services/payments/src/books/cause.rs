@@ -6,6 +6,7 @@
 
 use crate::ids::uuid_of;
 use crate::money::Amount;
+use crate::pay_in::Release;
 use crate::wallet::OperationKind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -25,6 +26,13 @@ pub(crate) enum Cause {
     Release {
         checkout: String,
         order: String,
+    },
+    /// Money that a shop had asked to hold is released to the seller.
+    HoldRelease {
+        checkout: String,
+        order: String,
+        release: String,
+        extent: Extent,
     },
     Refund {
         checkout: String,
@@ -68,6 +76,14 @@ pub(crate) enum Cause {
     /// An earlier release has sent the operation without a cause, or a later one with a new kind of cause.
     #[serde(other)]
     Unknown,
+}
+
+/// How much of a hold a release was asked to end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Extent {
+    Part,
+    Rest,
 }
 
 /// Who pays a part of a dispute.
@@ -118,11 +134,17 @@ pub(crate) fn debtor_id(account: &str) -> String {
 }
 
 impl Cause {
+    pub(crate) fn of_release(checkout: String, order: String, release: &Release) -> Self {
+        let extent = if release.is_final { Extent::Rest } else { Extent::Part };
+        Self::HoldRelease { checkout, order, release: release.name.clone(), extent }
+    }
+
     /// The id of the checkout, pay-out, dispute or debtor. Empty if there is none.
     pub(crate) fn subject(&self) -> &str {
         match self {
             Self::Sale { checkout: id, .. }
             | Self::Release { checkout: id, .. }
+            | Self::HoldRelease { checkout: id, .. }
             | Self::Refund { checkout: id, .. }
             | Self::FailedRefund { checkout: id, .. }
             | Self::RefundWithoutSeller { checkout: id }
@@ -136,12 +158,12 @@ impl Cause {
         }
     }
 
-    /// Whether this is a decision of staff that changes what a seller owes. The operations after it can be
+    /// Whether this is a decision of staff or a shop that changes what a seller owes or has. The operations after it can be
     /// derived correctly only if it is applied at its place among them.
     pub(crate) fn is_decision(&self) -> bool {
         match self {
             Self::Dispute(part) => part.assignment() > 0,
-            other => matches!(other, Self::WriteOff { .. }),
+            other => matches!(other, Self::WriteOff { .. } | Self::HoldRelease { .. }),
         }
     }
 
@@ -166,6 +188,7 @@ impl Cause {
         match self {
             Self::Sale { checkout, order } => format!("the sale of order {order} in checkout {checkout}"),
             Self::Release { order, .. } => format!("the release of what was held back of order {order}"),
+            Self::HoldRelease { order, release, .. } => format!("release {release} of order {order}"),
             Self::Refund { order, refund, .. } => format!("refund {refund} of order {order}"),
             Self::FailedRefund { order, refund, .. } => {
                 format!("the return of the failed refund {refund} of order {order}")

@@ -43,3 +43,20 @@ CREATE TABLE booked_in_advance (
 
 -- The provider has paid it although the seller's account could not, so it is a debt.
 ALTER TABLE pay_out ADD COLUMN is_owed BOOLEAN NOT NULL DEFAULT FALSE;
+
+-- The shop has asked to hold the proceeds. `held` and `held_until` then describe that hold.
+ALTER TABLE payment_order ADD COLUMN has_hold BOOLEAN NOT NULL DEFAULT FALSE;
+CREATE INDEX payment_order_held ON payment_order (seller_account) WHERE NOT is_released;
+CREATE TABLE hold_release (
+    payment_order_id TEXT NOT NULL,
+    release_name TEXT NOT NULL,
+    position BIGINT NOT NULL,
+    amount TEXT NOT NULL,
+    is_final BOOLEAN NOT NULL,
+    is_done BOOLEAN NOT NULL,
+    refusals BIGINT NOT NULL,
+    PRIMARY KEY (payment_order_id, release_name)
+);
+-- What the order's hold has paid for this part, and what it is to pay in the part's next transfer.
+ALTER TABLE dispute_part ADD COLUMN from_hold TEXT;
+ALTER TABLE dispute_part ADD COLUMN next_from_hold TEXT;

@@ -4,10 +4,10 @@
 //! new state, in the same transaction, so the two cannot diverge.
 
 use super::ledger_entries::{self, LedgerEntry};
-use super::{Connection, DatabaseError, Row, Value, debtors, refunds};
+use super::{Connection, DatabaseError, Row, Value, debtors, holds, refunds};
 use crate::executor::HELD;
 use crate::money::Amount;
-use crate::pay_in::{Checkout, Commission, FailureCode, Held, Order, OrderStatus, Session, Visit};
+use crate::pay_in::{Checkout, Commission, FailureCode, Held, Hold, Order, OrderStatus, Session, Visit};
 use crate::time::Time;
 use std::time::Duration;
 
@@ -68,8 +68,8 @@ pub fn create(
     for (position, order) in (0_i64..).zip(&checkout.orders) {
         let added = connection.execute(
             "INSERT INTO payment_order (payment_order_id, checkout_id, position, buyer_account, seller_account, amount, currency,
-             payment_order_status, ledger_updated, wallet_updated, refused_credits, commission_account, commission, item_name)
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14) ON CONFLICT DO NOTHING",
+             payment_order_status, ledger_updated, wallet_updated, refused_credits, commission_account, commission, item_name,
+             has_hold, held_until) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ON CONFLICT DO NOTHING",
             &[
                 (&order.id).into(),
                 (&checkout.id).into(),
@@ -85,6 +85,8 @@ pub fn create(
                 order.commission.as_ref().map(|commission| commission.account.clone()).into(),
                 order.commission.as_ref().map(|commission| commission.amount.to_text(checkout.currency)).into(),
                 order.name.clone().into(),
+                order.hold.is_some().into(),
+                order.hold.as_ref().and_then(|hold| hold.until).into(),
             ],
         )?;
         if added == 0 {
@@ -108,7 +110,8 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Checkout>, D
     let Some(event) = event else { return Ok(None) };
     let orders = connection.query(
         "SELECT payment_order_id, seller_account, amount, payment_order_status, ledger_updated, wallet_updated, refused_credits, refusal,
-         commission_account, commission, held, held_until, is_released, item_name FROM payment_order WHERE checkout_id = $1 ORDER BY position",
+         commission_account, commission, held, held_until, is_released, item_name, has_hold FROM payment_order
+         WHERE checkout_id = $1 ORDER BY position",
         &key,
     )?;
     let sessions = connection.query(
@@ -121,7 +124,7 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Checkout>, D
     Ok(Some(Checkout {
         id: id.to_owned(),
         currency: event.get("currency")?,
-        orders: orders.iter().map(order_of).collect::<Result<_, _>>()?,
+        orders: orders.iter().map(|row| order_of(connection, row)).collect::<Result<_, _>>()?,
         sessions: sessions.iter().map(session_of).collect::<Result<_, _>>()?,
         refunds: refunds::load(connection, id)?,
         visit: Visit {
@@ -140,9 +143,12 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Checkout>, D
     }))
 }
 
-fn order_of(row: &Row) -> Result<Order, DatabaseError> {
+fn order_of(connection: &mut Connection, row: &Row) -> Result<Order, DatabaseError> {
+    let (id, has_hold): (String, bool) = (row.get("payment_order_id")?, row.get("has_hold")?);
+    let (held, until) = (row.get::<Option<Amount>>("held")?, row.get("held_until")?);
+    let hold = has_hold.then(|| holds::releases(connection, &id)).transpose()?;
     Ok(Order {
-        id: row.get("payment_order_id")?,
+        id,
         name: row.get("item_name")?,
         seller: row.get("seller_account")?,
         amount: row.get("amount")?,
@@ -150,8 +156,9 @@ fn order_of(row: &Row) -> Result<Order, DatabaseError> {
             (Some(account), Some(amount)) => Some(Commission { account, amount }),
             _ => None,
         },
-        held: match (row.get::<Option<Amount>>("held")?, row.get("held_until")?) {
-            (Some(amount), Some(until)) => {
+        hold: hold.map(|releases| Hold { amount: held.unwrap_or_default(), until, releases }),
+        held: match (held, until) {
+            (Some(amount), Some(until)) if !has_hold => {
                 let is_released = row.get::<Option<bool>>("is_released")?.unwrap_or_default();
                 Some(Held { amount, until, is_released })
             }
@@ -211,6 +218,7 @@ pub fn store(
     )?;
     for (order, former) in after.orders.iter().zip(&before.orders).filter(|(order, former)| order != former) {
         store_order(connection, after, order)?;
+        holds::store_releases(connection, after, [former, order], now)?;
         if order.ledger_updated && !former.ledger_updated {
             book(connection, after, order, clearing, now)?;
         }
@@ -251,6 +259,11 @@ pub fn store(
 }
 
 fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) -> Result<(), DatabaseError> {
+    let (held, until, is_released) = match (&order.hold, order.held) {
+        (Some(hold), _) => (Some(hold.amount), hold.until, Some(hold.amount.is_zero())),
+        (None, Some(held)) => (Some(held.amount), Some(held.until), Some(held.is_released)),
+        (None, None) => (None, None, None),
+    };
     connection.execute(
         "UPDATE payment_order SET payment_order_status = $3, ledger_updated = $4, wallet_updated = $5, refused_credits = $6, refusal = $7,
          held = $8, held_until = $9, is_released = $10 WHERE payment_order_id = $1 AND checkout_id = $2",
@@ -262,9 +275,9 @@ fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) 
             order.wallet_updated.into(),
             order.refused_credits.into(),
             order.refusal.clone().into(),
-            order.held.map(|held| held.amount.to_text(checkout.currency)).into(),
-            order.held.map(|held| held.until).into(),
-            order.held.map(|held| held.is_released).into(),
+            held.map(|held| held.to_text(checkout.currency)).into(),
+            until.into(),
+            is_released.into(),
         ],
     )?;
     Ok(())
@@ -283,7 +296,16 @@ fn book(
     let marketplace = order.commission.as_ref().map_or("", |commission| &commission.account);
     let parts = [
         ("order", order.seller.as_str(), order.amount - commission - held, "the buyer paid"),
-        ("held", HELD, held, "it is held back for some time"),
+        (
+            "held",
+            HELD,
+            held,
+            if order.hold.is_some() {
+                "it is held until it is released"
+            } else {
+                "it is held back for some time"
+            },
+        ),
         ("commission", marketplace, commission, "the marketplace's part"),
     ];
     for (kind, credit, amount, reason) in parts {

@@ -6,9 +6,9 @@ use super::{Connection, DatabaseError, Row, Value, debtors, wallet_operations};
 use crate::books::cause::{Cause, Payer};
 use crate::dispute::shortfalls::Returned;
 use crate::dispute::{Cost, Dispute, Part, PartState, Transaction, divide};
-use crate::executor::{DEBTS, FEES};
+use crate::executor::{DEBTS, FEES, HELD};
 use crate::money::Amount;
-use crate::pay_in::Order;
+use crate::pay_in::{Order, OrderStatus};
 use crate::time::Time;
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Dispute>, Da
     let Some(row) = row else { return Ok(None) };
     let parts = connection.query(
         "SELECT payment_order_id, account, amount, fee, part_state, taken, refusals, is_commission, assignment, applied, refunded,
-         transferred FROM dispute_part WHERE dispute_id = $1 ORDER BY position",
+         transferred, from_hold, next_from_hold FROM dispute_part WHERE dispute_id = $1 ORDER BY position",
         &key,
     )?;
     let part = |part: &Row| {
@@ -59,6 +59,8 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Dispute>, Da
             fee: part.get("fee")?,
             state: part.get("part_state")?,
             taken: part.get("taken")?,
+            from_hold: part.get::<Option<Amount>>("from_hold")?.unwrap_or_default(),
+            next_from_hold: part.get("next_from_hold")?,
             refusals: part.get("refusals")?,
             is_commission: part.get("is_commission")?,
             assignment: part.get("assignment")?,
@@ -182,11 +184,12 @@ pub fn store(
         }
         connection.execute(
             "INSERT INTO dispute_part (dispute_id, position, payment_order_id, account, amount, fee, part_state, taken,
-             refusals, is_commission, assignment, applied, refunded, transferred)
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)
+             refusals, is_commission, assignment, applied, refunded, transferred, from_hold, next_from_hold)
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)
              ON CONFLICT (dispute_id, position)
              DO UPDATE SET part_state = excluded.part_state, taken = excluded.taken, refusals = excluded.refusals, applied = excluded.applied,
-             refunded = excluded.refunded, transferred = excluded.transferred",
+             refunded = excluded.refunded, transferred = excluded.transferred, from_hold = excluded.from_hold,
+             next_from_hold = excluded.next_from_hold",
             &[
                 (&after.id).into(),
                 position.into(),
@@ -202,8 +205,12 @@ pub fn store(
                 part.applied.into(),
                 part.refunded.map(text).into(),
                 transferred_text(part).into(),
+                text(part.from_hold).into(),
+                part.next_from_hold.map(text).into(),
             ],
         )?;
+        let claimed = part.claim_on_hold() - former.map(Part::claim_on_hold).unwrap_or_default();
+        change_hold(connection, after, &part.order, -claimed, clearing, now)?;
         match former {
             Some(former) if former.applied < part.applied => {
                 book_change(connection, after, former, before.next_change(index), clearing, now)?;
@@ -215,6 +222,46 @@ pub fn store(
         }
     }
     Ok(())
+}
+
+/// Adds `change` to what is held for an order of the disputed checkout.
+fn change_hold(
+    connection: &mut Connection,
+    dispute: &Dispute,
+    order: &str,
+    change: Amount,
+    clearing: &str,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let Some(id) = dispute.checkout.as_deref().filter(|_| !change.is_zero()) else { return Ok(()) };
+    let Some(before) = super::checkouts::load(connection, id)? else { return Ok(()) };
+    let mut after = before.clone();
+    after.hold_mut(order).into_iter().for_each(|hold| hold.amount += change);
+    // The hold may have ended meanwhile, so that what comes back is due for release.
+    after.wake(now);
+    super::checkouts::store(connection, &before, &after, clearing, now)
+}
+
+/// Decides what the order's hold pays in the next transfer of the part at `index`, and reserves that. `recorded`
+/// is the amount if the wallet already has the transfer. Returns `None` while the order's credit is outstanding.
+pub(crate) fn reserve_from_hold(
+    connection: &mut Connection,
+    (id, index): (&str, usize),
+    recorded: Option<Amount>,
+    clearing: &str,
+    now: Time,
+) -> Result<Option<Amount>, DatabaseError> {
+    let Some(before) = load(connection, id)? else { return Ok(None) };
+    let (mut after, part) = (before.clone(), &before.parts[index]);
+    let checkout = super::checkouts::load(connection, before.checkout.as_deref().unwrap_or_default())?;
+    let held = match checkout.as_ref().and_then(|checkout| checkout.order(&part.order)) {
+        Some(order) if order.status == OrderStatus::Success => order.held_amount(),
+        Some(order) if order.status == OrderStatus::Failed => Amount::ZERO,
+        _ => return Ok(None),
+    };
+    let amount = recorded.or(part.next_from_hold).unwrap_or_else(|| before.next_from_hold(index, held));
+    after.parts[index].next_from_hold = Some(amount);
+    store(connection, &before, &after, clearing, now).map(|()| Some(amount))
 }
 
 /// A ledger entry as (debit account, credit account, amount, reason). A negative amount swaps the accounts.
@@ -230,6 +277,9 @@ fn book_withdrawal(
     now: Time,
 ) -> Result<(), DatabaseError> {
     let (step, entries) = match part.state {
+        PartState::Taken if !part.from_hold.is_zero() => {
+            ("take", vec![(HELD, clearing, part.taken, "a dispute")])
+        }
         PartState::Taken => ("take", vec![(&*part.account, clearing, part.taken, "a dispute")]),
         _ if part.is_unowned() => {
             ("settle", vec![(FEES, clearing, part.amount, "a dispute over money that no seller received")])
@@ -260,13 +310,20 @@ fn book_change(
     clearing: &str,
     now: Time,
 ) -> Result<(), DatabaseError> {
-    let account = account_for(part, change);
+    let (account, from_hold) = (account_for(part, change), part.next_from_hold.unwrap_or_default());
     if account == DEBTS {
-        debtors::add(connection, &part.account, dispute.currency, &dispute.id, -change.total(), now)?;
+        debtors::add(
+            connection,
+            &part.account,
+            dispute.currency,
+            &dispute.id,
+            -change.total() - from_hold,
+            now,
+        )?;
     } else {
         let of_account = dispute.parts.iter().filter(|other| other.account == account);
         let original_debt = of_account.map(Part::debt).sum();
-        let returned = Returned { cause: &dispute.id, amount: change.total(), original_debt };
+        let returned = Returned { cause: &dispute.id, amount: change.total() + from_hold, original_debt };
         let credit_id = part.transaction_id(&dispute.id, &part.next_step());
         debtors::recover(connection, account, dispute.currency, returned, &credit_id, now)?;
     }
@@ -275,8 +332,11 @@ fn book_change(
         0 => "the provider has returned disputed money",
         _ => "a dispute was assigned to an order",
     };
-    let entries =
-        vec![(clearing, account, change.amount, reason), (FEES, account, change.fee, "the fee of a dispute")];
+    let entries = vec![
+        (clearing, account, change.amount + from_hold, reason),
+        (FEES, account, change.fee, "the fee of a dispute"),
+        (HELD, clearing, from_hold, reason),
+    ];
     book(connection, dispute, part, &part.next_step(), entries, now)
 }
 

@@ -118,13 +118,20 @@ pub fn recent_sales(
     currency: Currency,
     since: Time,
 ) -> Result<(Amount, Option<Time>), DatabaseError> {
-    let received = connection.query(
+    let mut received = connection.query(
         "SELECT checkout_id, amount, booked_at FROM ledger_entry
          WHERE credit_account = $1 AND currency = $2 AND booked_at > $3 AND (entry_id LIKE 'order/%' OR entry_id LIKE 'commission/%'
-         OR entry_id LIKE 'returned-refund/%' OR entry_id LIKE 'returned-commission/%')
-         ORDER BY booked_at",
+         OR entry_id LIKE 'returned-refund/%' OR entry_id LIKE 'returned-commission/%')",
         &[account.into(), currency.code().into(), since.into()],
     )?;
+    // Released money counts from its sale. A release's id begins with that of its order, which has no slash.
+    received.extend(connection.query(
+        "SELECT r.checkout_id, r.amount, s.booked_at FROM ledger_entry r JOIN payment_order o ON o.checkout_id = r.checkout_id
+         JOIN ledger_entry s ON s.entry_id = 'held/' || o.payment_order_id
+         WHERE r.credit_account = $1 AND r.currency = $2 AND r.booked_at > $3 AND s.booked_at > $3
+         AND substr(r.entry_id, 1, length(o.payment_order_id) + 14) = 'hold-release/' || o.payment_order_id || '/'",
+        &[account.into(), currency.code().into(), since.into()],
+    )?);
     let returned = connection.query(
         "SELECT checkout_id, amount FROM ledger_entry WHERE debit_account = $1 AND currency = $2 AND booked_at > $3 AND checkout_id IS NOT NULL",
         &[account.into(), currency.code().into(), since.into()],
@@ -140,6 +147,7 @@ pub fn recent_sales(
             *left = (*left - row.get::<Amount>("amount")?).max(Amount::ZERO);
         }
     }
-    let last = received.last().map(|row: &Row| row.get("booked_at")).transpose()?;
+    let times = received.iter().map(|row: &Row| row.get::<Time>("booked_at"));
+    let last = times.collect::<Result<Vec<_>, _>>()?.into_iter().max();
     Ok((left.values().copied().sum(), last))
 }

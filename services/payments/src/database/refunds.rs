@@ -214,6 +214,11 @@ impl Booking<'_> {
     }
 }
 
+/// The id of the transfer that sends a refund's entry of this kind by itself.
+pub(crate) fn sent_entry_id(kind: &str, checkout: &str, refund: &str) -> String {
+    uuid_of(&["entry", &format!("{kind}/{checkout}/{refund}")])
+}
+
 /// Marks an entry as unconfirmed and detaches it from its checkout, which makes the executor send it to the
 /// wallet.
 fn to_be_sent(entry: LedgerEntry<'_>) -> LedgerEntry<'_> {

@@ -18,6 +18,7 @@
 //!   marketplace bore the loss and is repaid before the payer (`shortfalls`).
 
 pub mod debt;
+mod holds;
 mod parts;
 mod returns;
 pub mod shortfalls;
@@ -352,6 +353,7 @@ impl Dispute {
             if let Some(part) = self.parts.get_mut(index).filter(|part| part.state == from) {
                 part.state = to;
                 part.taken = taken.unwrap_or(part.taken);
+                part.confirm_hold();
             }
         };
         match input {
@@ -399,6 +401,7 @@ impl Dispute {
                     let is_back = position > 0 && self.cost(index, position + 1).amount.is_zero();
                     let part = &mut self.parts[index];
                     part.applied += 1;
+                    part.confirm_hold();
                     part.state = if is_back { PartState::GivenBack } else { PartState::Settled };
                 }
             }

@@ -61,6 +61,10 @@ pub struct Part {
     pub state: PartState,
     /// The amount actually debited from the account. The shortfall becomes a debt.
     pub taken: Amount,
+    /// What the order's hold has paid in this part's transfers, less what it has got back.
+    pub from_hold: Amount,
+    /// The same for the next transfer, once that is decided. A positive amount is reserved in the hold.
+    pub next_from_hold: Option<Amount>,
     /// Zero for the parts of the original split. Each time staff assign the dispute to an order, new parts
     /// are added with the next number.
     pub assignment: u32,
@@ -87,6 +91,8 @@ impl Part {
             fee,
             state,
             taken: Amount::ZERO,
+            from_hold: Amount::ZERO,
+            next_from_hold: None,
             assignment: 0,
             refunded: None,
             transferred: BTreeMap::new(),
@@ -282,6 +288,8 @@ impl Dispute {
             transferred: BTreeMap::new(),
             state: PartState::Settled,
             taken: Amount::ZERO,
+            from_hold: Amount::ZERO,
+            next_from_hold: None,
             refusals: 0,
             ..part
         };

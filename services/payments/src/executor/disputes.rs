@@ -1,12 +1,12 @@
 //! Carries out disputes and collects debts.
 
 use super::flows::{Flow, House, unanswered};
-use super::{App, DEBTS, FEES, provider_calls};
+use super::{App, DEBTS, FEES, HELD, provider_calls};
 use crate::books::cause::{DisputeCause, Payer, debtor_id};
 use crate::books::{Cause, Effect, Operation};
 use crate::database::alerts::Alert;
 use crate::database::stories::{Fact, Note};
-use crate::database::{Connection, DatabaseError, debtors, disputes};
+use crate::database::{Connection, DatabaseError, debtors, disputes, holds};
 use crate::dispute::debt::{self, Collect, Debtor};
 use crate::dispute::{Action, Dispute, DisputeReport, Input, Part};
 use crate::money::{Amount, Currency};
@@ -83,7 +83,7 @@ impl Flow for Dispute {
             }
             Action::Settle(index) => (index, 0, settlement(self, index, &house.clearing)),
             Action::Adjust(index) => {
-                (index, self.parts[index].applied, adjustment(self, index, &house.clearing))
+                (index, self.parts[index].applied, adjustment(self, index, Amount::ZERO, &house.clearing))
             }
         };
         if transfer.legs.is_empty() {
@@ -97,17 +97,12 @@ impl Flow for Dispute {
             Action::Locate => locate(self, app).await,
             Action::FindRefunded => find_refunded(self, app).await,
             Action::Ask => return ask(self, app).await,
-            Action::Take(index) => {
-                take(self, app, wallet, &self.parts[index]).await.map(|taken| Input::Taken(index, taken))
-            }
+            Action::Take(index) => take(self, app, wallet, index).await,
             Action::Settle(index) => {
                 move_legs(wallet, &settlement(self, index, &app.clearing()), index, Input::Settled(index))
                     .await
             }
-            Action::Adjust(index) => {
-                let done = Input::Adjusted(index, self.parts[index].applied);
-                move_legs(wallet, &adjustment(self, index, &app.clearing()), index, done).await
-            }
+            Action::Adjust(index) => adjust(self, app, wallet, index).await,
         };
         let input = result.unwrap_or_else(|NoAnswer { reason, wait }| Input::Unanswered { reason, wait });
         let note = match &input {
@@ -265,15 +260,49 @@ async fn take_available(wallet: &HttpWallet, transfer: &Transfer) -> Result<Amou
     }
 }
 
-async fn take(dispute: &Dispute, app: &App, wallet: &HttpWallet, part: &Part) -> Result<Amount, NoAnswer> {
-    let transfer = Transfer {
-        transaction_id: part.transaction_id(&dispute.id, "take"),
-        from: part.account.clone(),
-        to: app.clearing(),
-        amount: part.total(),
-        currency: dispute.currency,
+/// What the order's hold pays in `step`, the next transfer of the part at `index`. The amount is reserved until
+/// the wallet has answered.
+async fn from_hold(dispute: &Dispute, app: &App, index: usize, step: &str) -> Result<Amount, NoAnswer> {
+    let (part, failed) =
+        (&dispute.parts[index], |error: DatabaseError| NoAnswer { reason: error.to_string(), wait: None });
+    let order = part.order.clone();
+    if part.is_commission
+        || !app.database.run(move |connection| holds::exists(connection, &order)).await.map_err(failed)?
+    {
+        return Ok(Amount::ZERO);
+    }
+    let known = app.wallet.find(&part.transaction_id(&dispute.id, step)).await?;
+    let paid = |(account, amount): &(String, Amount)| if account == HELD { -*amount } else { Amount::ZERO };
+    let recorded = known.map(|known| known.state.map_or(Amount::ZERO, |_| known.legs.iter().map(paid).sum()));
+    let (id, clearing, now) = (dispute.id.clone(), app.clearing(), app.now());
+    let reserve = move |connection: &mut Connection| {
+        disputes::reserve_from_hold(connection, (&id, index), recorded, &clearing, now)
     };
-    take_available(wallet, &transfer).await
+    let unpaid = || NoAnswer { reason: format!("the order {} is not credited yet", part.order), wait: None };
+    app.database.run(reserve).await.map_err(failed)?.ok_or_else(unpaid)
+}
+
+/// Debits the order's hold if it has money, and otherwise the account. Whatever is missing becomes a debt, which is
+/// collected from the account at once as far as its balance allows.
+async fn take(dispute: &Dispute, app: &App, wallet: &HttpWallet, index: usize) -> Result<Input, NoAnswer> {
+    let (part, currency, held) =
+        (&dispute.parts[index], dispute.currency, from_hold(dispute, app, index, "take").await?);
+    let (transaction_id, to) = (part.transaction_id(&dispute.id, "take"), app.clearing());
+    if !held.is_zero() {
+        let transfer =
+            LegsTransfer::new(transaction_id, vec![(HELD.to_owned(), -held), (to, held)], currency);
+        return move_legs(wallet, &transfer, index, Input::Taken(index, held)).await;
+    }
+    let transfer =
+        Transfer { transaction_id, from: part.account.clone(), to, amount: part.total(), currency };
+    take_available(wallet, &transfer).await.map(|taken| Input::Taken(index, taken))
+}
+
+async fn adjust(dispute: &Dispute, app: &App, wallet: &HttpWallet, index: usize) -> Result<Input, NoAnswer> {
+    let part = &dispute.parts[index];
+    let transfer =
+        adjustment(dispute, index, from_hold(dispute, app, index, &part.next_step()).await?, &app.clearing());
+    move_legs(wallet, &transfer, index, Input::Adjusted(index, part.applied)).await
 }
 
 /// The transfer that settles one account's share of a dispute, after the account has been debited. The clearing
@@ -291,12 +320,13 @@ fn settlement(dispute: &Dispute, index: usize, clearing: &str) -> LegsTransfer {
 }
 
 /// The transfer that books the provider's next transaction for the part at `index`.
-fn adjustment(dispute: &Dispute, index: usize, clearing: &str) -> LegsTransfer {
+fn adjustment(dispute: &Dispute, index: usize, from_hold: Amount, clearing: &str) -> LegsTransfer {
     let (part, change) = (&dispute.parts[index], dispute.next_change(index));
     let legs = vec![
         (clearing.to_owned(), -change.amount),
         (FEES.to_owned(), -change.fee),
-        (disputes::account_for(part, change).to_owned(), change.total()),
+        (disputes::account_for(part, change).to_owned(), change.total() + from_hold),
+        (HELD.to_owned(), -from_hold),
     ];
     LegsTransfer::new(part.transaction_id(&dispute.id, &part.next_step()), legs, dispute.currency)
 }

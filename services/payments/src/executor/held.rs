@@ -2,7 +2,7 @@
 //! service's accounts. A split is one multi-leg transfer, so it is atomic.
 
 use super::App;
-use crate::database::{Connection, DatabaseError, ledger_entries};
+use crate::database::{Connection, DatabaseError, ledger_entries, refunds};
 use crate::money::Amount;
 use crate::pay_in::{Checkout, Held, Order};
 use crate::policies::HoldBack;
@@ -10,7 +10,7 @@ use crate::time::Time;
 use crate::wallet::{HttpWallet, LegsTransfer, NoAnswer, Transfer, WalletAnswer};
 use std::collections::BTreeMap;
 
-/// The account that holds the part of sellers' proceeds that is held back as cover for chargebacks.
+/// The account in which sellers' proceeds wait, as cover for chargebacks or at a shop's request.
 pub const HELD: &str = "payments-held";
 
 /// Sets each order's held-back amount. Called when the buyer's payment is accepted, before any transfer.
@@ -31,7 +31,7 @@ pub(super) fn hold_back(
             ledger_entries::recent_sales(connection, seller, *currency, now.before(policy.after))?;
         *left = (policy.above - recent).max(Amount::ZERO);
     }
-    for order in orders {
+    for order in orders.iter_mut().filter(|order| order.hold.is_none()) {
         let own = order.amount - order.commission_amount();
         let at_once = left.get(&order.seller).map_or(Amount::ZERO, |left| own.min(*left));
         if let Some(left) = left.get_mut(&order.seller) {
@@ -49,6 +49,20 @@ pub(super) async fn held_before(app: &App, transaction_id: &str) -> Result<Optio
     let known = app.wallet.find(transaction_id).await?.filter(|known| known.state.is_some());
     let part = |(account, amount): &(String, Amount)| if account == HELD { *amount } else { Amount::ZERO };
     Ok(known.map(|known| known.legs.iter().map(part).sum()))
+}
+
+/// The held money that has funded a refund which became a debt, if the wallet has its transfers.
+pub(super) async fn held_for_owed_refund(
+    app: &App,
+    checkout: &str,
+    refund: &str,
+) -> Result<Option<Amount>, NoAnswer> {
+    for kind in ["refunded-held", "owed-refund"] {
+        if let Some(held) = held_before(app, &refunds::sent_entry_id(kind, checkout, refund)).await? {
+            return Ok(Some(held));
+        }
+    }
+    Ok(None)
 }
 
 /// Transfers money between a seller and the clearing account. The `commission` and `held` parts become

@@ -2,7 +2,7 @@
 
 use super::events::replay_refunds;
 use super::flows::unanswered;
-use super::held::{held_before, hold_back, move_money};
+use super::held::{held_before, held_for_owed_refund, hold_back, move_money};
 use super::leases::LEASE;
 use super::steps::{self, Next, Turn};
 use super::{App, HELD, provider_calls, seller_checks};
@@ -10,7 +10,7 @@ use crate::books::{Cause, Effect, Operation};
 use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError, checkouts};
 use crate::money::Amount;
-use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund, RefundState};
+use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund, RefundState, Release};
 use crate::shop_webhooks::events;
 use crate::time::Time;
 use crate::wallet::{HttpWallet, NoAnswer, Transfer, WalletAnswer};
@@ -112,6 +112,10 @@ fn effect_of(of: &Checkout, action: &Action) -> Effect {
         Action::Release { order, transaction_id, .. } => {
             (transaction_id, Cause::Release { checkout, order: order.clone() })
         }
+        Action::ReleaseHold { order, release, .. } => {
+            let cause = Cause::of_release(checkout, order.clone(), release);
+            return Effect::Wallet(Operation::transfer(release.transaction_id(order), cause));
+        }
         Action::Debit { number, transaction_id, .. } => {
             let (order, refund) = refund(number);
             (transaction_id, Cause::Refund { checkout, order, refund })
@@ -143,6 +147,13 @@ fn describe(action: &Action) -> Note {
         Action::Release { order, seller, transaction_id, .. } => {
             format!("transfer what was held back of {order} to {seller} ({transaction_id})")
         }
+        Action::ReleaseHold { order, seller, release } => {
+            format!(
+                "transfer the release {} of {order} to {seller} ({})",
+                release.name,
+                release.transaction_id(order)
+            )
+        }
         Action::Debit { number, seller, transaction_id, .. } => {
             format!("take the money for refund {number} from {seller} ({transaction_id})")
         }
@@ -156,7 +167,9 @@ fn describe(action: &Action) -> Note {
         Action::OpenSession { .. } | Action::AskSession { .. } | Action::ExpireSession { .. } => {
             (Fact::AskedProvider, None)
         }
-        Action::Credit { .. } | Action::Release { .. } => (Fact::AskedWallet, None),
+        Action::Credit { .. } | Action::Release { .. } | Action::ReleaseHold { .. } => {
+            (Fact::AskedWallet, None)
+        }
         Action::Debit { number, .. } | Action::Repay { number, .. } => (Fact::AskedWallet, Some(*number)),
         Action::FindRefund { number, .. } | Action::SendRefund { number, .. } => {
             (Fact::AskedProvider, Some(*number))
@@ -192,6 +205,9 @@ fn transfer_of(app: &App, checkout: &Checkout, action: &Action) -> Option<Transf
         }
         Action::Release { seller, amount, transaction_id, .. } => {
             (HELD.to_owned(), seller.clone(), amount, transaction_id)
+        }
+        Action::ReleaseHold { order, seller, release } => {
+            (HELD.to_owned(), seller.clone(), &release.amount, &release.transaction_id(order))
         }
         _ => return None,
     };
@@ -244,9 +260,19 @@ async fn move_in_wallet(
             let done = Input::Released { order: order.clone() };
             answer_of(answer, done, |reason| Input::ReleaseRefused { order: order.clone(), reason })
         }
-        Action::Debit { number, .. } => {
-            answer_of(answer, Input::Debited(*number), |reason| Input::DebitRefused(*number, reason))
+        Action::ReleaseHold { order, release, .. } => {
+            let amount = held_before.map_or(release.amount, Amount::abs);
+            let done = Input::HoldReleased {
+                order: order.clone(),
+                release: Release { amount, is_done: true, ..release.clone() },
+            };
+            answer_of(answer, done, |reason| Input::HoldReleaseRefused {
+                order: order.clone(),
+                name: release.name.clone(),
+                reason,
+            })
         }
+        Action::Debit { number, .. } => debit_answer(app, checkout, *number, answer, held_before).await,
         Action::Repay { number, .. } => {
             answer_of(answer, Input::Repaid(*number), |_| Input::RepaymentRefused(*number))
         }
@@ -254,6 +280,33 @@ async fn move_in_wallet(
             let reason = "it is nothing for the wallet".to_owned();
             (Input::Unanswered { reason: reason.clone(), wait: None }, Fact::Answer.note(reason))
         }
+    }
+}
+
+/// Converts the wallet's response to a refund's debit. How much of it a requested hold has funded depends on the
+/// releases before it, which a restored database may have forgotten, so the wallet's amount counts.
+async fn debit_answer(
+    app: &App,
+    checkout: &Checkout,
+    number: u32,
+    mut answer: WalletAnswer,
+    mut recorded: Option<Amount>,
+) -> (Input, Note) {
+    let has_hold = |refund: &&Refund| {
+        refund.order.as_deref().and_then(|id| checkout.order(id)).is_some_and(|order| order.hold.is_some())
+    };
+    let refund = refund_of(checkout, number).filter(has_hold);
+    if let (Some(refund), WalletAnswer::Refused(_)) = (refund, &answer) {
+        match held_for_owed_refund(app, &checkout.id, &refund.name).await {
+            Ok(held) => recorded = held,
+            Err(NoAnswer { reason, wait }) => answer = WalletAnswer::Unanswered { reason, wait },
+        }
+    }
+    let (input, note) =
+        answer_of(answer, Input::Debited(number), |reason| Input::DebitRefused(number, reason));
+    match refund.and(recorded) {
+        Some(held) => (Input::DebitRecorded { number, held: held.abs(), answer: Box::new(input) }, note),
+        None => (input, note),
     }
 }
 

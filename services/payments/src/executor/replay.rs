@@ -18,6 +18,7 @@ pub(crate) async fn replay(app: &Arc<App>, cause: &Cause, currency: Currency) ->
     match cause {
         Cause::Sale { .. }
         | Cause::Release { .. }
+        | Cause::HoldRelease { .. }
         | Cause::Refund { .. }
         | Cause::FailedRefund { .. }
         | Cause::RefundWithoutSeller { .. } => replay_checkout(app, id).await,

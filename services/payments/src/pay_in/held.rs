@@ -25,10 +25,18 @@ pub struct Held {
 }
 
 impl Order {
-    /// What is still held back; zero if nothing is.
+    /// What is still held, by the policy or at the shop's request; zero if nothing is.
     #[must_use]
     pub fn held_amount(&self) -> Amount {
-        self.held.filter(|held| !held.is_released).map_or(Amount::ZERO, |held| held.amount)
+        let requested = self.hold.as_ref().map_or(Amount::ZERO, |hold| hold.amount.max(Amount::ZERO));
+        self.held.filter(|held| !held.is_released).map_or(requested, |held| held.amount)
+    }
+
+    /// When the held amount is released without a request, if anything is held.
+    #[must_use]
+    pub fn held_until(&self) -> Option<Time> {
+        let until = self.hold.as_ref().map_or(self.held.map(|held| held.until), |hold| hold.until);
+        until.filter(|_| !self.held_amount().is_zero())
     }
 
     /// The id of the transfer that releases the held amount to the seller.
@@ -76,6 +84,9 @@ impl Checkout {
     /// Takes up to `most` from the order's held amount to fund a refund, and returns the amount taken. Takes
     /// nothing if the release is imminent; the seller's balance then funds the refund.
     pub(super) fn take_held(&mut self, id: &str, most: Amount, now: Time) -> Amount {
+        if let Some(hold) = self.hold_mut(id) {
+            return hold.reserve(most);
+        }
         let is_held = |order: &&mut Order| {
             order.id == id && order.held.is_some_and(|held| held.until > now.after(CLOCK_DIFFERENCE))
         };
@@ -90,7 +101,9 @@ impl Checkout {
     /// Restores the held amount that a failed refund had taken.
     pub(super) fn return_held(&mut self, id: &str, amount: Amount) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
-        if let Some(held) = order.held.as_mut().filter(|_| !amount.is_zero()) {
+        if let Some(hold) = &mut order.hold {
+            hold.amount += amount;
+        } else if let Some(held) = order.held.as_mut().filter(|_| !amount.is_zero()) {
             // The order's remaining held money may have been released to the seller while the refund was in
             // progress. In that case, hold only the amount that the refund gives back, and release it with a
             // second transfer.

@@ -1,6 +1,6 @@
 //! The actions and inputs of the checkout state machine.
 
-use super::{Failure, RefundState, SessionState};
+use super::{Failure, RefundState, Release, SessionState};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 use std::time::Duration;
@@ -52,6 +52,15 @@ pub enum Action {
         amount: Amount,
         /// The id of the transfer.
         transaction_id: String,
+    },
+    /// Transfer money that the shop had asked to hold to the seller.
+    ReleaseHold {
+        /// The order.
+        order: String,
+        /// The seller's account.
+        seller: String,
+        /// The release.
+        release: Release,
     },
     /// Take the money for a refund from the seller.
     Debit {
@@ -171,6 +180,31 @@ pub enum Input {
         order: String,
         /// The wallet's reason.
         reason: String,
+    },
+    /// The seller has the money of a release.
+    HoldReleased {
+        /// The order.
+        order: String,
+        /// The release, as the wallet has executed it.
+        release: Release,
+    },
+    /// The wallet permanently rejected a release.
+    HoldReleaseRefused {
+        /// The order.
+        order: String,
+        /// The release's name.
+        name: String,
+        /// The wallet's reason.
+        reason: String,
+    },
+    /// Before a restore of the database, the wallet has funded a refund with another amount of held money.
+    DebitRecorded {
+        /// The refund's number.
+        number: u32,
+        /// The amount that the held account has paid.
+        held: Amount,
+        /// The wallet's answer to the debit.
+        answer: Box<Input>,
     },
     /// The wallet permanently rejected the credit to the seller.
     CreditRefused {

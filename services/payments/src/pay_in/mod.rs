@@ -22,6 +22,7 @@
 
 mod failure;
 mod held;
+mod hold;
 mod messages;
 mod order;
 mod refund;
@@ -33,6 +34,7 @@ mod shares;
 pub use crate::progress::RETRIES;
 pub use failure::{Failure, FailureCode};
 pub use held::Held;
+pub use hold::{Hold, Release, ReleaseError};
 pub use messages::{Action, Input, RefundReport, SessionReport};
 pub use order::{Commission, Order, OrderStatus};
 pub use refund::{Refund, RefundError, RefundState, Repayment};
@@ -198,6 +200,7 @@ impl Checkout {
             return None;
         }
         self.sort_payments(now);
+        self.reduce_reservations();
         self.stop_if_rejected();
         if self.stopped.is_some() {
             return None;
@@ -206,6 +209,7 @@ impl Checkout {
             .next_credit()
             .or_else(|| self.next_release(now))
             .or_else(|| self.next_refund(now))
+            .or_else(|| self.next_requested_release(now))
             .or_else(|| self.next_page_action(now));
         if action.is_some() {
             self.due = Some(now);
@@ -276,6 +280,8 @@ impl Checkout {
                 for order in &mut self.orders {
                     order.status = OrderStatus::Executing;
                     order.ledger_updated = true;
+                    let proceeds = order.amount - order.commission_amount();
+                    order.hold.iter_mut().for_each(|hold| hold.amount = proceeds);
                 }
                 continue;
             };
@@ -302,7 +308,7 @@ impl Checkout {
             .refunds
             .iter()
             .filter(|refund| matches!(refund.state, RefundState::Pending | RefundState::Requested));
-        let releases = self.orders.iter().filter_map(Order::release_at);
+        let releases = self.orders.iter().filter_map(|order| order.release_at().or(order.hold_ends_at()));
         let deadline = self.is_payable().then_some(self.pay_until);
         // A payment in progress keeps the checkout open past its deadline. Its session is polled anyway, so
         // the deadline needs no wake-up.
@@ -330,6 +336,10 @@ impl Checkout {
         );
         match input {
             Input::Unanswered { reason, wait } => return self.retry_later(now, &reason, wait),
+            Input::DebitRecorded { number, held, answer } => {
+                self.correct_refund(number, held);
+                return self.handle(now, *answer);
+            }
             Input::Session(report) if !self.owns(&report) => return,
             _ if ends_failures => {
                 if self.is_out_of_attempts() {
@@ -371,6 +381,12 @@ impl Checkout {
             Input::PageRefused(number, failure) => self.handle_page_rejection(number, failure),
             Input::Released { order } => self.handle_release(&order),
             Input::ReleaseRefused { order, reason } => self.handle_release_rejection(&order, &reason),
+            Input::HoldReleased { order, release } => {
+                self.hold_mut(&order).into_iter().for_each(|hold| hold.confirm(release.clone()));
+            }
+            Input::HoldReleaseRefused { order, name, reason } => {
+                self.handle_hold_rejection(&order, &name, &reason)
+            }
             Input::CreditRefused { order, transaction_id, reason } => {
                 self.handle_credit_rejection(&order, &transaction_id, &reason);
             }
@@ -394,7 +410,7 @@ impl Checkout {
                     refund.is_in_doubt = refund.state != RefundState::Failed;
                 }
             }
-            Input::Unanswered { .. } => {}
+            Input::Unanswered { .. } | Input::DebitRecorded { .. } => {}
         }
         self.wake(now);
     }

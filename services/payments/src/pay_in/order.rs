@@ -1,6 +1,6 @@
 //! Payment orders. Each is the part of a checkout that goes to one seller.
 
-use super::Held;
+use super::{Held, Hold};
 use crate::ids::uuid_of;
 use crate::money::Amount;
 
@@ -52,6 +52,8 @@ pub struct Order {
     /// The part that is held back and credited to the seller later. `None` before the buyer has paid, or if
     /// no hold-back policy applies.
     pub held: Option<Held>,
+    /// Set if the shop has asked to hold the proceeds. `held` is then `None`.
+    pub hold: Option<Hold>,
     /// The order's status.
     pub status: OrderStatus,
     /// Whether the payment is recorded in the `ledger_entry` table.
@@ -76,6 +78,7 @@ impl Order {
             amount,
             commission: None,
             held: None,
+            hold: None,
             status: OrderStatus::NotStarted,
             ledger_updated: false,
             wallet_updated: false,

@@ -222,7 +222,11 @@ impl Provider for Stripe {
                 self.create(refunds::ADDRESS.to_owned(), &format!("{reference}/{key}"), &form)
             }
             Action::FindRefund { payment, .. } => refunds::find(payment, None),
-            Action::Credit { .. } | Action::Release { .. } | Action::Debit { .. } | Action::Repay { .. } => {
+            Action::Credit { .. }
+            | Action::Release { .. }
+            | Action::ReleaseHold { .. }
+            | Action::Debit { .. }
+            | Action::Repay { .. } => {
                 unreachable!("the wallet does this")
             }
         }

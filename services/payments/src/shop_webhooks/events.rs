@@ -16,7 +16,7 @@ use std::time::Duration;
 /// The number of new events fanned out to endpoints per transaction.
 const BATCH: u32 = 500;
 
-/// Queues an event for each order and refund that reached an outcome between `before` and `after`.
+/// Queues an event for each order, release and refund that reached an outcome between `before` and `after`.
 ///
 /// # Errors
 /// A database operation failed.
@@ -27,6 +27,15 @@ pub fn publish(
     now: Time,
 ) -> Result<(), DatabaseError> {
     for (order, former) in after.orders.iter().zip(&before.orders) {
+        for (hold, former) in order.hold.iter().zip(&former.hold) {
+            for release in hold
+                .releases
+                .iter()
+                .filter(|new| new.is_done && !new.amount.is_zero() && !former.releases.contains(new))
+            {
+                add(connection, after, &order.id, "payment_order.released", &release.name, now)?;
+            }
+        }
         let kind = match order.status {
             OrderStatus::Success => "payment_order.succeeded",
             OrderStatus::Failed => "payment_order.failed",

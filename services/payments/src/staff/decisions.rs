@@ -1,4 +1,4 @@
-//! Debts and their write-offs, and the forms by which finance decides about a dispute.
+//! Debts and their write-offs, and the forms by which finance decides about a dispute or releases held money.
 
 use super::access::Role;
 use super::html::{hidden, money, table};
@@ -9,6 +9,7 @@ use crate::database::{Connection, debtors};
 use crate::decisions::{self, DisputeDecision};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
+use crate::pay_in::{Order, OrderStatus};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -121,6 +122,45 @@ pub(super) async fn dispute(
             None => DisputeDecision::Returned(field(form, "returned").to_owned()),
         };
         decisions::dispute(connection, &id, &decision, author, &clearing, keeps_commission, now)
+    })
+    .await
+}
+
+/// The form that releases an order's held money, if the visitor may use it.
+pub(super) fn release_form(visitor: &Visitor, checkout: &str, order: &Order) -> Markup {
+    let is_possible = order.status == OrderStatus::Success && !order.held_amount().is_zero();
+    let Some(hold) =
+        order.hold.as_ref().filter(|_| is_possible && visitor.require(Role::Finance, "/debts").is_ok())
+    else {
+        return Markup::default();
+    };
+    let fields = html! {
+        (hidden("order", &order.id))
+        (hidden("release", hold.next_name("staff")))
+        label { "Amount of " (order.id) input name="amount" placeholder="the rest" inputmode="decimal"; }
+    };
+    form(visitor, &format!("/payments/{}/release", encode(checkout)), &fields, "Release to the seller")
+}
+
+pub(super) async fn release(
+    State(pages): State<Pages>,
+    visitor: Visitor,
+    Path(id): Path<String>,
+    body: Bytes,
+) -> Result<Response, Failure> {
+    let (clearing, now) = (pages.0.app.clearing(), pages.0.app.now());
+    decide(&pages, &visitor, &body, &format!("/payments/{}", encode(&id)), move |connection, form, author| {
+        // The name is stored in the wallet's log, which must not hold free text.
+        let number: u32 = field(form, "release").trim_start_matches("staff/").parse()?;
+        let amount = Some(field(form, "amount")).filter(|amount| !amount.is_empty());
+        decisions::release(
+            connection,
+            [field(form, "order"), &format!("staff/{number}")],
+            amount,
+            author,
+            &clearing,
+            now,
+        )
     })
     .await
 }

@@ -127,6 +127,7 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/payments/{id}", get(story::show))
         .route("/payments/{id}/resend", post(queues::resend))
         .route("/payments/{id}/give-up", post(queues::give_up))
+        .route("/payments/{id}/release", post(decisions::release))
         .route("/slow", get(payments::slow))
         .route("/stopped", get(queues::stopped))
         .route("/webhooks", get(queues::webhooks))

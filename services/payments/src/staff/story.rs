@@ -1,10 +1,10 @@
 //! The detail page of a payment, with its full history.
 
 use super::access::Role;
-use super::html::{table, text};
+use super::html::{money, table, text};
 use super::payments::{buyer, moment};
 use super::words::{self, Tone};
-use super::{Failure, Pages, Visitor, encode, movements};
+use super::{Failure, Pages, Visitor, decisions, encode, movements};
 use crate::charges::{self, Charge};
 use crate::database::movements::{Kind, Movement, of_checkout};
 use crate::database::search::{self, LedgerEntry};
@@ -58,6 +58,9 @@ fn summary(checkout: &Checkout) -> (&'static str, &'static str) {
     let all = |status| checkout.orders.iter().all(|order| order.status == status);
     if checkout.stopped.is_some() {
         ("bad", "This payment is stopped, and needs a decision.")
+    } else if all(OrderStatus::Success) && checkout.orders.iter().any(|order| !order.held_amount().is_zero())
+    {
+        ("good", "Paid. Some of the sellers' money is still held.")
     } else if all(OrderStatus::Success) {
         let is_returned = checkout.refunds.iter().any(|refund| refund.state == RefundState::Done);
         if is_returned {
@@ -217,7 +220,11 @@ pub(super) async fn show(
             text(&order.id),
             text(&order.seller),
             html! { span.number { (order.amount.to_text(currency)) " " (currency) } },
-            text(word(&OrderStatus::NAMES, &order.status)),
+            html! {
+                (word(&OrderStatus::NAMES, &order.status))
+                @if !order.held_amount().is_zero() { ", " (money(order.held_amount(), currency)) " held" }
+                @if let Some(until) = order.held_until() { " until " (moment(until)) }
+            },
         ]
     };
     let orders: Vec<_> =
@@ -236,6 +243,7 @@ pub(super) async fn show(
             @if let Some(failure) = &checkout.failure { p.note { "Why it failed: " (failure.reason) } }
         }
         (table(&["Order", "Seller", "Amount", "State"], &orders))
+        @for order in &checkout.orders { (decisions::release_form(&visitor, &checkout.id, order)) }
         (movements::tables(&story.movements, &visitor.member))
         // The details show every seller's amounts, so the member must be allowed to see all of them.
         @if is_whole { (details(&story)) }

@@ -12,6 +12,7 @@ mod database_failures;
 mod database_tls;
 mod dispute;
 mod emulate;
+mod holds;
 mod marketplace;
 mod money_out;
 mod month;

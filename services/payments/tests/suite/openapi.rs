@@ -288,6 +288,11 @@ async fn examples_responses_and_webhooks_fit_their_schemas() {
         .call("POST /v1/payments", "", &json!({"checkout_id": "c-2", "payment_orders": [order]}), 201)
         .await;
     session.post("/v1/checkouts/{id}/cancel", "c-2", 200).await;
+    world.sell("c-3", "bob", "5.00", json!({"hold": true})).await;
+    for status in [201, 200] {
+        session.post("/v1/payments/{id}/releases", "c-3-0", status).await;
+    }
+    session.wait_for_event("payment_order.released").await;
     let path = session.world.payment_path("c-1").await;
     session.call("GET /return/{id}", &path["/pay/".len()..], &Value::Null, 303).await;
     let too_much = json!({"pay_out_id": "p-2", "account": "alice", "amount": "900", "currency": "EUR"});

@@ -1,9 +1,10 @@
-//! Weeks of business, during which the wallet, the database or both are restored at random. What each seller is
-//! worth is computed from the business alone.
+//! Weeks of business, during which the service is killed, and the wallet, the database or both are restored at
+//! random. Half of the sales are held until they are released. What each seller is worth is computed from the business alone.
 
 use crate::support::backups::with_restorable_databases;
 use crate::support::embedded::{DAY, Embedded};
 use payments::money::Amount;
+use payments::time::Time;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
@@ -17,6 +18,10 @@ const FEE: i64 = 1_500;
 
 fn text(cents: i64) -> String {
     format!("{}.{:02}", cents / 100, cents % 100)
+}
+
+fn cents_of(amount: &Value) -> i64 {
+    amount.as_str().map_or(0, |text| text.replace('.', "").parse().unwrap())
 }
 
 /// A paid checkout, whose orders all have the same price.
@@ -51,8 +56,12 @@ struct Since {
 struct Business {
     world: Embedded,
     random: SmallRng,
-    /// Each seller's money less its debts, in cents.
+    /// Each seller's money, held or not, less its debts, in cents.
     worth: BTreeMap<&'static str, i64>,
+    /// What was held for each seller at the last check.
+    pending: BTreeMap<&'static str, i64>,
+    /// The orders with a hold that was not released in full.
+    holds: Vec<String>,
     /// The dispute that alone has caused a seller's debt.
     sole_cause: BTreeMap<&'static str, String>,
     /// The cents that the provider must have paid to each connected account, and refunded in all.
@@ -75,6 +84,11 @@ impl Business {
         }
     }
 
+    /// What a seller has in the wallet, less its debts.
+    fn spendable(&self, seller: &str) -> i64 {
+        self.worth[seller] - self.pending[seller]
+    }
+
     fn decide(&mut self, words: &[&str]) {
         self.story.push(words.join(" "));
         self.world.output(&[words, &["--by", "anna", "--why", "a test"]].concat());
@@ -87,12 +101,35 @@ impl Business {
             (0..self.random.random_range(1..=2)).map(|n| SELLERS[(first + n) % 3]).collect();
         let amount = text(price);
         let orders: Vec<_> = sellers.iter().map(|seller| (*seller, &*amount)).collect();
-        let checkout = Embedded::checkout(&id, "EUR", &orders);
-        self.story.push(format!("sale {id}: {orders:?}"));
+        let mut checkout = Embedded::checkout(&id, "EUR", &orders);
+        for order in checkout["payment_orders"].as_array_mut().unwrap() {
+            if self.random.random_bool(0.5) {
+                let midnight =
+                    (self.world.clock.now().seconds() / DAY + self.random.random_range(1..8)) * DAY;
+                let until = self.random.random_bool(0.5).then(|| Time((midnight + 30) * 1000).to_string());
+                (order["hold"], order["hold_until"]) = (true.into(), until.into());
+                self.holds.push(order["payment_order_id"].as_str().unwrap().to_owned());
+            }
+        }
+        self.story.push(format!("sale {checkout}"));
         let payment = self.world.buy(&checkout, "pay").await;
         self.since_database.checkouts.push(checkout);
         sellers.iter().for_each(|seller| self.change(seller, price));
         self.sales.push(Sale { id, payment, sellers, price, is_disputed: false });
+    }
+
+    async fn release(&mut self, id: String) {
+        let at = self.random.random_range(0..self.holds.len());
+        let path = format!("/v1/payments/{}", self.holds[at]);
+        let part = cents_of(&self.world.get(&path).await["held_amount"]) * self.random.random_range(0..4) / 4;
+        let body = json!({"release_id": id, "amount": (part > 0).then(|| text(part))});
+        self.story.push(format!("release of {path}: {body}"));
+        let (status, answer) = self.world.request(&format!("{path}/releases"), body).await;
+        assert_eq!(status, 201, "{answer}");
+        if part == 0 {
+            self.holds.swap_remove(at);
+        }
+        (self.since_database.has_decision, self.since_wallet.has_decision) = (true, true);
     }
 
     /// Refunds a part of an order, or has the bank dispute a part of the checkout.
@@ -112,7 +149,7 @@ impl Business {
         let id = self.world.bank(&sale.payment, &format!("result=open&amount={cents}")).await;
         self.story.push(format!("dispute {id} of {}: {cents}", sale.id));
         for seller in sale.sellers.clone() {
-            let is_sole_cause = self.worth[seller] >= 0 && sale.sellers.len() == 1;
+            let is_sole_cause = self.spendable(seller) >= 0 && sale.sellers.len() == 1;
             self.change(seller, -(cents + FEE) / sale.sellers.len() as i64);
             self.sole_cause.extend(is_sole_cause.then(|| (seller, id.clone())));
         }
@@ -152,7 +189,7 @@ impl Business {
     /// Writes off a debt, if the model can tell which open dispute it belongs to.
     fn write_off(&mut self) {
         for seller in SELLERS {
-            let (debt, cause) = (-self.worth[seller], self.sole_cause.get(seller));
+            let (debt, cause) = (-self.spendable(seller), self.sole_cause.get(seller));
             let mut open: Vec<_> =
                 self.disputes.iter_mut().filter(|it| it.sale.sellers.contains(&seller)).collect();
             if debt <= 0 || (!open.is_empty() && cause.is_none()) {
@@ -168,7 +205,7 @@ impl Business {
 
     async fn pay_out(&mut self, id: String) {
         let seller = SELLERS[self.random.random_range(0..3)];
-        let cents = self.worth[seller] * self.random.random_range(8..=10) / 10;
+        let cents = self.spendable(seller) * self.random.random_range(8..=10) / 10;
         if cents <= 0 {
             return;
         }
@@ -181,14 +218,11 @@ impl Business {
     }
 
     /// Waits until the sellers are worth what the model says, and checks that they stay so once all work is done.
-    async fn check(&self) {
+    async fn check(&mut self) {
         let expected = self.worth.values().map(|cents| Amount::from_units(*cents, 2)).collect::<Vec<_>>();
         let deadline = Deadline::start();
         loop {
-            let mut found = Vec::new();
-            for seller in SELLERS {
-                found.push(self.world.net(seller, "EUR").await);
-            }
+            let found = self.read_worth().await;
             if found == expected {
                 self.world.settle().await;
                 break;
@@ -197,14 +231,21 @@ impl Business {
             self.world.advance(2);
             crate::support::world::pause().await;
         }
-        for (seller, expected) in SELLERS.into_iter().zip(expected) {
-            assert_eq!(
-                self.world.net(seller, "EUR").await,
-                expected,
-                "{seller} after\n{}",
-                self.story.join("\n")
-            );
+        let found = (self.read_worth().await, self.world.money("payments-held", "EUR").await);
+        let held = Amount::from_units(self.pending.values().sum(), 2);
+        assert_eq!(found, (expected, held), "after\n{}", self.story.join("\n"));
+    }
+
+    /// What the service and the wallet say that each seller is worth.
+    async fn read_worth(&mut self) -> Vec<Amount> {
+        let mut found = Vec::new();
+        for seller in SELLERS {
+            let pending =
+                cents_of(&self.world.get(&format!("/v1/accounts/{seller}")).await["pending"][0]["amount"]);
+            self.pending.insert(seller, pending);
+            found.push(self.world.net(seller, "EUR").await + Amount::from_units(pending, 2));
         }
+        found
     }
 
     async fn check_provider(&self) {
@@ -278,13 +319,23 @@ impl Business {
         // Begin each day just after midnight, so that no transfer is confirmed on the day after its execution.
         self.world.advance(DAY - self.world.clock.now().seconds() % DAY + 60);
         self.sell(format!("c-{day}")).await;
+        self.check().await;
         for step in 0..4 {
-            match self.random.random_range(0..10) {
+            let is_killed = self.random.random_bool(0.15);
+            if is_killed {
+                self.world.lose_answers();
+            }
+            match self.random.random_range(0..13) {
+                10.. if !self.holds.is_empty() => self.release(format!("l-{day}-{step}")).await,
                 0..3 if !self.sales.is_empty() => self.take_back(format!("r-{day}-{step}")).await,
                 3..6 => self.pay_out(format!("p-{day}-{step}")).await,
                 6 => self.assign(),
                 7 if !self.disputes.is_empty() => self.end_dispute().await,
                 _ => self.write_off(),
+            }
+            if is_killed {
+                self.story.push("the service is killed".to_owned());
+                self.world.kill_service().await;
             }
             self.check().await;
         }
@@ -313,6 +364,8 @@ async fn run(database: &str, seed: u64) {
         world,
         random: SmallRng::seed_from_u64(seed),
         worth: SELLERS.map(|seller| (seller, 0)).into(),
+        pending: BTreeMap::new(),
+        holds: Vec::new(),
         sole_cause,
         paid_out,
         refunded: 0,

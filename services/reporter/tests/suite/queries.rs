@@ -151,7 +151,9 @@ fn the_documented_queries_return_the_trades_and_orders() {
     let reconciled = queries.len();
     for day in history.ends.keys() {
         queries.push(set("day", &format!("DATE '{day}'")));
-        queries.extend(["reconcile positions", "reconcile money"].map(|name| query(name).to_owned()));
+        queries.extend(
+            ["reconcile positions", "reconcile money", "trial balance"].map(|name| query(name).to_owned()),
+        );
     }
     let answers = ask(&python, directory.path(), &queries);
 
@@ -173,9 +175,13 @@ fn the_documented_queries_return_the_trades_and_orders() {
     assert_eq!(sums, [["I1", "null", "null", "100", "998", "1.0009"]]);
 
     assert!(history.ends.len() >= 3, "{:?}", history.ends.keys());
-    for (day, answers) in history.ends.keys().zip(answers[reconciled..].chunks(3)) {
+    for (day, answers) in history.ends.keys().zip(answers[reconciled..].chunks(4)) {
+        let groups = columns(&answers[3], &[1, 2]);
+        assert!(groups.iter().any(|row| row[0] == "bank" && row[1].starts_with('-')), "{day}: {groups:?}");
+        let is_zero = |row: &Vec<String>| row[1].parse() == Ok(0.0);
+        assert!(groups.iter().filter(|row| row[0] == "total").all(is_zero), "{day}: {groups:?}");
         assert_eq!(
-            answers[1..],
+            answers[1..3],
             [json!([]), json!([])],
             "{day}: the reports differ from what the engine holds"
         );
@@ -186,7 +192,7 @@ fn the_documented_queries_return_the_trades_and_orders() {
     std::fs::remove_dir_all(history.ends.keys().map(trades_of).rfind(|folder| folder.exists()).unwrap())
         .unwrap();
     let mut again = queries[..2].to_vec();
-    again.extend(queries[queries.len() - 3..].iter().cloned());
+    again.extend(queries[queries.len() - 4..][..3].iter().cloned());
     let answers = ask(&python, directory.path(), &again);
     assert!(answers[3..].iter().all(|rows| !rows.as_array().unwrap().is_empty()), "{answers:?}");
 }

@@ -1,6 +1,7 @@
 // The orders, fills and holdings of the token's participant, whichever key has entered them, as the exchange reports them.
 
 import { hasStatus, request, signIn, type Fill, type Holdings, type Order } from './api';
+import { isTrailing } from './conditions';
 import type { Message, Stream } from './stream';
 
 interface OrderUpdate extends Message {
@@ -104,6 +105,17 @@ export class Account {
   private async loadClosed() {
     const result = await request<{ orders: Order[] }>('GET', `/v1/participant/order?status=closed&limit=${KEPT}`).catch(() => undefined);
     for (const order of result?.orders ?? []) this.orders.set(order.id, order);
+    this.onChange();
+  }
+
+  /** Requests the current stop prices of trailing stops. They move without an update on the stream. */
+  async loadTrailingStops() {
+    if (!this.open.some(isTrailing)) return;
+    const result = await request<{ orders: Order[] }>('GET', '/v1/participant/order?status=open&limit=1000').catch(() => undefined);
+    for (const { id, stopPrice } of result?.orders.filter(isTrailing) ?? []) {
+      const known = this.orders.get(id);
+      if (known && isOpen(known) && known.stopPrice !== stopPrice) this.orders.set(id, { ...known, stopPrice });
+    }
     this.onChange();
   }
 

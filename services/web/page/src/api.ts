@@ -43,6 +43,11 @@ export interface Order {
   timeInForce: string;
   price: string | null;
   stopPrice: string | null;
+  stopLossPrice?: string;
+  stopLossLimit?: string;
+  stopLossTriggered?: boolean;
+  trailingTicks?: number;
+  trailingBasisPoints?: number;
   postOnly: boolean;
   quantity: string;
   filledQuantity: string;

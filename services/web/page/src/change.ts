@@ -1,10 +1,17 @@
 // The dialog in which an open order is changed.
 
 import { client, hasStatus, rejectedField, showOutcome, type Order } from './api';
+import { isTrailing, typedDistance } from './conditions';
 import { find } from './dom';
 import { typedDecimal } from './format';
 
-const FIELDS = ['price', 'stopPrice', 'quantity'] as const;
+const FIELDS = ['price', 'stopPrice', 'quantity', 'stopLossPrice', 'stopLossLimit', 'trailingTicks', 'trailingBasisPoints'] as const;
+
+/** The value of a field as text, or `null` if this order has no such field that can be changed. */
+function changeable(order: Order, name: (typeof FIELDS)[number]): string | null {
+  const isFixed = name === 'stopPrice' ? isTrailing(order) : name.startsWith('stopLoss') && order.stopLossTriggered;
+  return isFixed ? null : (order[name]?.toString() ?? null);
+}
 
 export class ChangeDialog {
   private order?: Order;
@@ -29,13 +36,14 @@ export class ChangeDialog {
     find('#change-what').textContent = `${summary}. A lower quantity keeps the order's place in the queue, any other change does not.`;
     for (const name of FIELDS) {
       const field = this.field(name);
-      const value = order[name];
+      const value = changeable(order, name);
       field.value = value?.includes('.') ? value.replace(/0+$/, '').replace(/\.$/, '') : (value ?? '');
       field.defaultValue = field.value;
       field.removeAttribute('aria-invalid');
       field.disabled = value === null;
       (field.parentElement as HTMLElement).hidden = value === null;
     }
+    find('#change-conditions').hidden = !isTrailing(order) && order.stopLossTriggered !== false;
     find('#change-answer').textContent = '';
     this.dialog.showModal();
     this.field(order.price ? 'price' : 'quantity').select();
@@ -46,7 +54,7 @@ export class ChangeDialog {
     if (!order) return;
     const changed = FIELDS.map((name) => this.field(name)).filter((field) => !field.disabled && field.value.trim() !== field.defaultValue);
     if (changed.length === 0) return this.dialog.close();
-    const body = Object.fromEntries(changed.map((field) => [field.name, typedDecimal(field.value)]));
+    const body = Object.fromEntries(changed.map(({ name, value }) => [name, name.startsWith('trailing') ? typedDistance(value) : typedDecimal(value)]));
     const button = find<HTMLButtonElement>('#change-submit');
     button.disabled = true;
     const error = await showOutcome(find('#change-answer'), async () => {

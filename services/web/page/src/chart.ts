@@ -14,6 +14,7 @@ import {
 } from 'lightweight-charts';
 import type { Candle, Fill, Instrument, Order, Side } from './api';
 import { request } from './api';
+import { isTrailing, waitingStopLoss } from './conditions';
 import { choices, find, make, oncePerFrame } from './dom';
 import { digits, price, quantity } from './format';
 import type { Message, Stream } from './stream';
@@ -186,13 +187,15 @@ export class Chart {
     const symbol = this.instrument?.symbol;
     const colours: Record<Side, string> = { buy: colour('--buy'), sell: colour('--sell') };
     const lines = new Map<string, { price: number; side: Side; kind: string; sum: number }>();
-    for (const { symbol: of, side, price: limit, stopPrice, remainingQuantity } of this.orders) {
-      const at = stopPrice ?? limit;
-      if (of !== symbol || !at) continue;
-      const kind = stopPrice ? `stop ${side}` : side;
-      const line = lines.get(`${kind} ${at}`) ?? { price: Number(at), side, kind, sum: 0 };
-      line.sum += Number(remainingQuantity);
-      lines.set(`${kind} ${at}`, line);
+    for (const order of this.orders.filter((order) => order.symbol === symbol)) {
+      const { side, price: limit, stopPrice, remainingQuantity } = order;
+      const kind = stopPrice ? `${isTrailing(order) ? 'trailing' : 'stop'} ${side}` : side;
+      for (const [name, at] of [[kind, stopPrice ?? limit], [`stop-loss ${side}`, waitingStopLoss(order)]] as const) {
+        if (!at) continue;
+        const line = lines.get(`${name} ${at}`) ?? { price: Number(at), side, kind: name, sum: 0 };
+        line.sum += Number(remainingQuantity);
+        lines.set(`${name} ${at}`, line);
+      }
     }
     for (const line of this.lines) this.candles.removePriceLine(line);
     this.lines = [...lines.values()].slice(0, MAX_LINES).map(({ price, side, kind, sum }) =>

@@ -118,7 +118,7 @@ function select(symbol: string) {
 
 /** No channel reports changed terms, or money from a deposit. A node that is catching up does not answer, and is asked again soon. */
 async function poll() {
-  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load()]);
+  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load(), account.loadTrailingStops()]);
   setTimeout(poll, shown ? 5_000 : 1_000);
 }
 

@@ -3,6 +3,7 @@
 import type { Account } from './account';
 import { client, hasStatus, showOutcome, type Fill, type Instrument, type Order } from './api';
 import { ChangeDialog } from './change';
+import { condition, waitingStopLoss } from './conditions';
 import { choices, find, make, oncePerFrame, Rows } from './dom';
 import { clock, money, orderType, price, quantity, TIMES_IN_FORCE, words } from './format';
 
@@ -24,10 +25,11 @@ const TITLES: Record<Tab, string[]> = {
 export const summary = ({ side, quantity: size, symbol }: Order | Fill) => `${side === 'buy' ? 'Buy' : 'Sell'} ${quantity(size)} ${symbol}`;
 
 /** The order's type and conditions, as in `limit, post only`. */
-function conditions({ orderType: type, timeInForce, postOnly }: Order): string {
-  const isUsual = timeInForce === (type === 'market' ? 'immediateOrCancel' : type === 'limit' ? 'day' : 'goodTillCancel');
+function conditions(order: Order): string {
+  const { orderType: type, timeInForce, postOnly, stopLossPrice } = order;
+  const isUsual = timeInForce === (type === 'market' ? 'immediateOrCancel' : type === 'limit' && !stopLossPrice ? 'day' : 'goodTillCancel');
   const inForce = isUsual ? undefined : TIMES_IN_FORCE[timeInForce]?.toLowerCase();
-  return [orderType(type), inForce, postOnly ? 'post only' : undefined].filter(Boolean).join(', ');
+  return [orderType(type), condition(order), inForce, postOnly ? 'post only' : undefined].filter(Boolean).join(', ');
 }
 
 export class Orders {
@@ -84,7 +86,9 @@ export class Orders {
   }
 
   /** The limit and the stop price. */
-  private limits({ symbol, price: limit, stopPrice }: Order) {
+  private limits(order: Order) {
+    const { symbol, price: limit } = order;
+    const stopPrice = order.stopPrice ?? waitingStopLoss(order);
     const texts = [limit && this.price(limit, symbol), stopPrice && `stop ${this.price(stopPrice, symbol)}`];
     return texts.filter(Boolean).join(', ') || 'market';
   }

@@ -4,6 +4,7 @@ import Big from 'big.js';
 import type { Account } from './account';
 import { client, rejectedField, showOutcome, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
+import { typedDistance, waitingStopLoss } from './conditions';
 import { find, make, oncePerFrame } from './dom';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
 import { digits, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
@@ -32,6 +33,8 @@ function outcome(order: Order, instrument: Instrument): string {
   const done = `${quantity(filled)} filled${averagePrice ? ` at ${price(averagePrice, instrument)}` : ''}`;
   if (open === '0') return filled === '0' ? 'There was no match: nothing was filled.' : `${done}.`;
   if (filled !== '0') return `${done}, ${quantity(open)} rest in the book.`;
+  const stopLoss = waitingStopLoss(order);
+  if (stopLoss) return `It rests in the book, with a stop-loss at ${price(stopLoss, instrument)}.`;
   return stopPrice ? `It waits for its stop price of ${price(stopPrice, instrument)}.` : 'It rests in the book.';
 }
 
@@ -58,7 +61,7 @@ export class Ticket {
     });
     this.form.addEventListener('input', ({ target }) => {
       (target as Element).removeAttribute('aria-invalid');
-      if ((target as HTMLInputElement).name === 'orderType') this.showFields();
+      this.showFields();
       this.draw();
     });
     find('#shares').replaceChildren(
@@ -73,8 +76,8 @@ export class Ticket {
 
   show(instrument: Instrument) {
     this.instrument = instrument;
-    this.field('price').value = '';
-    this.field('stopPrice').value = '';
+    for (const name of ['price', 'stopPrice', 'stopLossPrice', 'stopLossLimit', 'trailingBasisPoints']) this.field(name).value = '';
+    this.showFields();
     this.field('quantity').value = instrument.lot;
     this.draw();
   }
@@ -153,11 +156,17 @@ export class Ticket {
     const text = (name: string) => String(data.get(name) ?? '').trim();
     const type = text('orderType') as OrderType;
     const side = text('side') as Side;
+    // These fields decide which others are enabled, so they are read even while they are disabled themselves.
+    const typed = (name: string, isUsed: boolean) => (isUsed ? this.field(name).value.trim() : '');
+    const trail = typed('trailingBasisPoints', type === 'stop');
     return {
       side,
       type,
       price: hasLimit(type) ? typedDecimal(text('price')) : '',
-      stopPrice: hasStop(type) ? typedDecimal(text('stopPrice')) : '',
+      stopPrice: hasStop(type) && !trail ? typedDecimal(text('stopPrice')) : '',
+      stopLossPrice: typedDecimal(typed('stopLossPrice', type === 'limit')),
+      stopLossLimit: typedDecimal(typed('stopLossLimit', type === 'limit')),
+      trail,
       quantity: typedDecimal(text('quantity')),
       timeInForce: text('timeInForce'),
       postOnly: data.has('postOnly'),
@@ -172,17 +181,21 @@ export class Ticket {
 
   /** Shows the fields of the order's type, with the usual time in force. */
   private showFields() {
-    const { type } = this.input();
-    if (this.form.dataset.type === type) return;
-    this.form.dataset.type = type;
-    for (const [name, isShown] of [['price', hasLimit(type)], ['stopPrice', hasStop(type)]] as const) {
+    const { type, stopLossPrice, trail } = this.input();
+    const shown = { price: hasLimit(type), stopPrice: hasStop(type), stopLossPrice: type === 'limit', stopLossLimit: type === 'limit', trailingBasisPoints: type === 'stop' };
+    for (const [name, isShown] of Object.entries(shown)) {
       const field = this.field(name);
-      field.required = isShown;
-      field.disabled = !isShown;
+      field.disabled = !isShown || (name === 'stopPrice' && trail !== '');
+      field.required = !field.disabled && (name === 'price' || name === 'stopPrice');
       (field.parentElement as HTMLElement).hidden = !isShown;
     }
+    find('#conditions').hidden = !shown.stopLossPrice && !shown.trailingBasisPoints;
+    // An order with a stop-loss lasts as a stop does.
+    const lastsAs = stopLossPrice ? 'stop' : type;
+    if (this.form.dataset.type === lastsAs) return;
+    this.form.dataset.type = lastsAs;
     const list = this.form.elements.namedItem('timeInForce') as unknown as HTMLSelectElement;
-    list.replaceChildren(...IN_FORCE[type].map((value) => make('option', { value }, TIMES_IN_FORCE[value])));
+    list.replaceChildren(...IN_FORCE[lastsAs].map((value) => make('option', { value }, TIMES_IN_FORCE[value])));
   }
 
   private take(share: number) {
@@ -201,14 +214,19 @@ export class Ticket {
   private render() {
     const { instrument } = this;
     if (!instrument) return;
-    const { side, type, price: at, stopPrice, quantity: size, timeInForce } = this.input();
+    const { side, type, price: at, stopPrice, stopLossPrice, trail, quantity: size, timeInForce } = this.input();
     this.form.dataset.side = side;
     const postOnly = this.field('postOnly');
     postOnly.disabled = !canBePostOnly(type, timeInForce);
     if (postOnly.disabled) postOnly.checked = false;
     // The text of the button is the order.
     const place = find<HTMLButtonElement>('#place');
-    const where = { market: 'at the market', limit: `at ${at || '…'}`, stop: `at the market from ${stopPrice || '…'}`, stopLimit: `at ${at || '…'} from ${stopPrice || '…'}` };
+    const where = {
+      market: 'at the market',
+      limit: `at ${at || '…'}${stopLossPrice && ` or from ${stopLossPrice}`}`,
+      stop: trail ? `trailing by ${trail} bp` : `at the market from ${stopPrice || '…'}`,
+      stopLimit: `at ${at || '…'} from ${stopPrice || '…'}`,
+    };
     place.textContent = `${side === 'buy' ? 'Buy' : 'Sell'} ${size || '…'} ${instrument.symbol} ${where[type]}`;
     place.disabled = this.obstacle() !== '' || this.isSending;
     this.renderEstimate(instrument);
@@ -217,8 +235,8 @@ export class Ticket {
 
   /** Whether the order is a stop that would not wait. Depending on its rules, the exchange rejects it or executes it at once. */
   private isStopReached(): boolean {
-    const { side, stopPrice } = this.input();
-    const stop = parsed(stopPrice);
+    const { side, stopPrice, stopLossPrice } = this.input();
+    const stop = parsed(stopPrice || stopLossPrice);
     return !!stop && this.lastPrice !== null && (side === 'buy' ? stop.lte(this.lastPrice) : stop.gte(this.lastPrice));
   }
 
@@ -254,7 +272,7 @@ export class Ticket {
   private async place() {
     const { instrument } = this;
     if (!instrument || this.obstacle() || this.isSending) return;
-    const { side, type, price, stopPrice, quantity, timeInForce, postOnly } = this.input();
+    const { side, type, price, stopPrice, stopLossPrice, stopLossLimit, trail, quantity, timeInForce, postOnly } = this.input();
     const body: NewOrder = {
       symbol: instrument.symbol,
       side,
@@ -263,6 +281,9 @@ export class Ticket {
       timeInForce: timeInForce as NewOrder['timeInForce'],
       ...(price && { price }),
       ...(stopPrice && { stopPrice }),
+      ...(stopLossPrice && { stopLossPrice }),
+      ...(stopLossLimit && { stopLossLimit }),
+      ...(trail && { trailingBasisPoints: typedDistance(trail) }),
       ...(postOnly && { postOnly }),
     };
     for (const field of this.form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');

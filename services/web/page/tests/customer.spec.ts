@@ -125,6 +125,7 @@ test('a cheap coin is readable and sold to its last digit, and every key and the
 
   const operator = await context.newPage();
   await signIn(operator, operatorsPage, keys[0]);
+  await expect(row(operator, 'Business', 'USD').locator('td').nth(2), "today's trades").toHaveText('3');
   await go(operator, 'Participants');
   await row(operator, 'Participants', 'users:1').getByRole('link').click();
   await expect(row(operator, 'Closed orders')).toHaveText([/buy, market.*filled/, /sell, market.*123,456\.7.*filled/, /buy, limit.*cancelled/]);

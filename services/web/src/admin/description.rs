@@ -4,7 +4,8 @@ use super::access::Access::{self, AnyOperator, Public, Staff};
 use super::actions::{Action, perform};
 use super::submit::Outcome;
 use super::{
-    Admin, approvals, audit, customer_terms, customers, debts, holds, market, money, operator, reads,
+    Admin, approvals, audit, customer_terms, customers, debts, finances, holds, market, money, operator,
+    reads,
 };
 use crate::api::Problem;
 use axum::routing::{MethodRouter, delete, get, post};
@@ -37,7 +38,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     const APPROVAL: &str = "/admin/v1/approvals/{id}";
     let search =
         ("search", "a participant's number, a part of its name, or the whole name of one of its accounts");
-    let totals = ("totals", "`true` adds up all accounts, which delays this node while it does");
+    let totals = ("totals", "`true` adds up all accounts");
     let trades = [("symbol", "only those of this instrument"), LIMIT, ("before", "the id of a trade")];
     let mut forward = endpoint::<Outcome>(
         Public,
@@ -65,6 +66,28 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             get(reads::assets),
             "listAssets",
             &[totals],
+        ),
+        endpoint::<finances::Business>(
+            Staff,
+            "get",
+            "/admin/v1/business",
+            get(finances::business),
+            "getBusiness",
+            &[],
+        ),
+        endpoint::<finances::TrialBalanceReport>(
+            Staff,
+            "get",
+            "/admin/v1/trialBalance",
+            get(finances::trial_balance),
+            "getTrialBalance",
+            &[
+                (
+                    "groups",
+                    "prefixes of account names, separated by commas, that each make a group. Other accounts are grouped by their names up to the first colon",
+                ),
+                ("format", "`json`, which is the default, or `csv`"),
+            ],
         ),
         endpoint::<reads::Instruments>(
             AnyOperator,

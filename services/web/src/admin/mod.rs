@@ -24,6 +24,7 @@ mod customer_terms;
 mod customers;
 mod debts;
 mod description;
+pub(crate) mod finances;
 mod holds;
 mod market;
 mod money;

@@ -18,6 +18,7 @@ use crate::state::ExchangeState;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::actions::Names;
+use exchange_control::trial_balance::{self, Group};
 use orders::{Execution, ExecutionState};
 use serde::Serialize;
 use serde_json::Value;
@@ -293,20 +294,21 @@ pub(super) async fn assets(
     let mut fields = Fields::of_query(query.as_deref())?;
     let has_totals = fields.word("totals", &[("true", true), ("false", false)])?.unwrap_or(false);
     fields.finish()?;
+    let report =
+        if has_totals { Some(super::finances::sum(&admin, Vec::new(), false).await.0) } else { None };
     let state = admin.app.state();
-    let totals = has_totals.then(|| {
-        let mut totals = state.wallet.accounts.totals();
-        state
-            .ledger
-            .money
-            .iter()
-            .for_each(|((_, currency), money)| *totals.entry(*currency).or_default() += money);
-        totals
-    });
-    let asset = |(id, currency): (_, &crate::ledger::Currency)| {
+    let asset = |(id, currency): (&wire::CurrencyId, &crate::ledger::Currency)| {
+        // The three figures must come from one position of the log.
+        let summed = |counts: fn(&Group) -> bool| {
+            let totals = report.as_ref()?.totals(counts);
+            Some(totals.get(&trial_balance::Asset::Currency(*id)).map_or(0, |sums| sums.balance()))
+        };
         let ((deposited, fees), decimals) =
             (state.ledger.house.get(id).copied().unwrap_or_default(), currency.decimals);
-        let accounts = totals.as_ref().map(|totals| amount(totals.get(id).copied().unwrap_or(0), decimals));
+        let deposited = summed(|group| *group == Group::Bank).map_or(deposited, |bank| -bank);
+        let fees = summed(|group| *group == Group::Fees).unwrap_or(fees);
+        let accounts =
+            summed(|group| !matches!(group, Group::Bank | Group::Fees)).map(|sum| amount(sum, decimals));
         Asset {
             code: currency.code.to_string(),
             decimals,

@@ -3,6 +3,7 @@
 
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use axum::response::{IntoResponse, Response};
+use exchange_control::spreadsheet;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -10,7 +11,7 @@ use serde_json::Value;
 ///
 /// If more pages follow, the `next` cursor goes in a response header and the file name ends in `-incomplete`.
 /// A notice in the CSV itself would be mistaken for a record.
-pub(super) fn response<T: Serialize>(
+pub(crate) fn response<T: Serialize>(
     name: &'static str,
     columns: &[&str],
     records: &[T],
@@ -38,26 +39,11 @@ pub(super) fn response<T: Serialize>(
 }
 
 fn cell(value: &Value) -> String {
-    let text = match value {
-        Value::Null => return String::new(),
-        Value::String(text) => text,
-        Value::Object(_) => &value.to_string(),
-        other => return other.to_string(),
-    };
-    let is_number = {
-        let digits = text.strip_prefix('-').unwrap_or(text);
-        digits.starts_with(|c: char| c.is_ascii_digit())
-            && digits.chars().all(|c| c.is_ascii_digit() || c == '.')
-    };
-    let mark = if !is_number && text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n', '|', '%', '\'']) {
-        "'"
-    } else {
-        ""
-    };
-    if text.contains([',', '"', '\r', '\n', ';', '\t']) {
-        format!("\"{mark}{}\"", text.replace('"', "\"\""))
-    } else {
-        format!("{mark}{text}")
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => spreadsheet::cell(text),
+        Value::Object(_) => spreadsheet::cell(&value.to_string()),
+        other => other.to_string(),
     }
 }
 

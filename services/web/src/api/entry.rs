@@ -1,11 +1,13 @@
 //! Parses new orders and order changes into the engine's terms, and compares a retry with the original
 //! request. Only the shape of a request is validated here; the engine enforces the trading rules.
 
+use super::conditions::{self, ConditionFields};
 use super::fields::{Fields, Time};
 use super::problem::{Code, Problem};
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Decimals, OrderType, SelfTradePrevention, Side, TimeInForce};
 use crate::state::ExchangeState;
+use crate::stop_conditions::Condition;
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -28,13 +30,26 @@ pub(crate) struct NewOrder {
     /// The trigger price, for `stop` and `stopLimit`.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
+    /// For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_price: Option<String>,
+    /// The order's limit once its stop-loss has triggered. Default: it executes at the market.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_limit: Option<String>,
+    /// For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks.
+    #[schema(minimum = 1)]
+    trailing_ticks: Option<u32>,
+    /// Like `trailingTicks`, but in hundredths of a percent of the best price.
+    #[schema(minimum = 1, maximum = 9999)]
+    trailing_basis_points: Option<u32>,
     /// The order quantity. Give either this or `amount`.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
     quantity: Option<String>,
     /// The order's value, excluding the fee. It is converted to a quantity, rounded down to whole lots.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     amount: Option<String>,
-    /// The time in force. Default: `day`, or `immediateOrCancel` for market orders.
+    /// The time in force. Default: `day`; `immediateOrCancel` for market orders; `goodTillCancel` with a stop-loss
+    /// or a trailing distance.
     time_in_force: Option<Lasting>,
     /// When a `goodTillDate` order expires, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
@@ -86,6 +101,18 @@ pub(crate) struct Change {
     /// The new stop price.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
+    /// The new price of the order's stop-loss.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_price: Option<String>,
+    /// The new limit after the stop-loss has triggered.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_limit: Option<String>,
+    /// The new distance of a trailing stop in ticks.
+    #[schema(minimum = 1)]
+    trailing_ticks: Option<u32>,
+    /// The new distance of a trailing stop in basis points.
+    #[schema(minimum = 1, maximum = 9999)]
+    trailing_basis_points: Option<u32>,
     /// The new total quantity, including the filled quantity.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,
@@ -124,7 +151,8 @@ pub(super) fn read_account(
 /// A new order as it was requested.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestedOrder {
-    /// The quantity is 0 if the order is sized by `amount`; the engine then computes it.
+    /// The [folded](crate::stop_conditions) terms. The quantity is 0 if the order is sized by `amount`; the
+    /// engine then computes it.
     pub(super) terms: Terms,
     pub(super) amount: Option<Money>,
     /// Whether the request omitted the self-trade prevention mode, so that the participant's default was
@@ -151,8 +179,11 @@ pub(super) fn read(
     let symbol = Fields::required("symbol", fields.text("symbol")?)?;
     let side = Fields::required("side", fields.word("side", Side::NAMES)?)?;
     let order_type = fields.word("orderType", OrderType::NAMES)?.unwrap_or(OrderType::Limit);
-    let usual =
-        if order_type == OrderType::Market { TimeInForce::ImmediateOrCancel } else { TimeInForce::Day };
+    let usual = match order_type {
+        _ if conditions::first_field(&fields).is_some() => TimeInForce::GoodTillCancel,
+        OrderType::Market => TimeInForce::ImmediateOrCancel,
+        _ => TimeInForce::Day,
+    };
     let time_in_force = fields.word("timeInForce", TimeInForce::NAMES)?.unwrap_or(usual);
     let expire = read_expiry(&mut fields, time_in_force)?;
     let self_trade = fields.word("selfTradePrevention", SelfTradePrevention::NAMES)?;
@@ -176,6 +207,7 @@ pub(super) fn read(
         }
     };
     let (post_only, display) = (fields.flag("postOnly")?, fields.quantity("displayQuantity", qty_digits)?);
+    let condition = ConditionFields::read(&mut fields, Decimals::of(&instrument.terms))?;
     fields.finish()?;
     let priced = |name: &'static str, price: Option<Price>, kinds: [OrderType; 2]| match (
         price,
@@ -197,7 +229,14 @@ pub(super) fn read(
         expire,
         self_trade: self_trade.map_or(default_self_trade, Into::into),
         post_only: if post_only { PostOnly::Yes } else { PostOnly::No },
-        stop_price: priced("stopPrice", stop_price, [OrderType::Stop, OrderType::StopLimit])?,
+        stop_price: match stop_price {
+            None if condition.is_trailing() => Price(0),
+            Some(_) if condition.is_trailing() => {
+                let detail = "a trailing stop has no stopPrice of its own: leave it out";
+                return Err(Problem::rule("stopPrice", Code::UnsupportedOrder, detail));
+            }
+            _ => priced("stopPrice", stop_price, [OrderType::Stop, OrderType::StopLimit])?,
+        },
         display: display.unwrap_or(Qty(0)),
         ..Terms::limit(
             instrument.terms.instrument,
@@ -206,6 +245,7 @@ pub(super) fn read(
             qty,
         )
     };
+    let terms = condition.of_new_order(state, terms)?;
     Ok((instrument, RequestedOrder { terms, amount, has_default_self_trade: self_trade.is_none() }))
 }
 
@@ -232,6 +272,7 @@ pub(super) struct Changes {
     price: Option<Price>,
     stop_price: Option<Price>,
     qty: Option<Qty>,
+    condition: ConditionFields,
 }
 
 impl Changes {
@@ -241,23 +282,31 @@ impl Changes {
             price: fields.price("price", decimals.price)?,
             stop_price: fields.price("stopPrice", decimals.price)?,
             qty: fields.quantity("quantity", decimals.qty)?,
+            condition: ConditionFields::read(&mut fields, decimals)?,
         };
         fields.finish()?;
-        if changes == (Self { price: None, stop_price: None, qty: None }) {
+        if changes
+            == (Self { price: None, stop_price: None, qty: None, condition: ConditionFields::default() })
+        {
             let detail = "there is nothing to change: give price, stopPrice or quantity";
             return Err(Problem::rule("quantity", Code::MissingField, detail));
         }
         Ok(changes)
     }
 
+    /// Fails if an order with these terms lacks a condition that is changed.
+    pub(super) fn check(self, terms: &Terms) -> Result<(), Problem> {
+        self.condition.check_change(terms, self.stop_price.is_some())
+    }
+
     /// The terms with these changes.
     pub(super) fn apply(self, terms: &Terms) -> Terms {
-        Terms {
+        self.condition.apply(Terms {
             price: self.price.unwrap_or(terms.price),
             stop_price: self.stop_price.unwrap_or(terms.stop_price),
             qty: self.qty.unwrap_or(terms.qty),
             ..*terms
-        }
+        })
     }
 }
 
@@ -265,6 +314,9 @@ impl Changes {
 pub(super) fn has_same_terms(one: &Terms, other: &Terms) -> bool {
     let key = |terms: &Terms| {
         let (instrument, price, stop, qty) = (terms.instrument, terms.price, terms.stop_price, terms.qty);
+        // The engine chooses the stop price of a trailing stop.
+        let condition = Condition::of(terms);
+        let stop = if matches!(condition, Some(Condition::Trail(_))) { Price(0) } else { stop };
         let (display, expire) = (terms.display, terms.expire);
         (
             instrument,
@@ -278,6 +330,7 @@ pub(super) fn has_same_terms(one: &Terms, other: &Terms) -> bool {
             display,
             expire,
             terms.self_trade,
+            condition,
         )
     };
     key(one) == key(other)

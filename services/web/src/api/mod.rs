@@ -7,7 +7,8 @@
 pub(crate) mod account;
 pub(crate) mod bodies;
 mod bookmark;
-mod csv;
+mod conditions;
+pub(crate) mod csv;
 mod demo;
 mod description;
 mod entry;

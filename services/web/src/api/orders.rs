@@ -117,6 +117,18 @@ pub(crate) struct ChangeOf {
     /// The new stop price.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
+    /// The new price of the order's stop-loss.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_price: Option<String>,
+    /// The new limit after the stop-loss has triggered.
+    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
+    stop_loss_limit: Option<String>,
+    /// The new distance of a trailing stop in ticks.
+    #[schema(minimum = 1)]
+    trailing_ticks: Option<u32>,
+    /// The new distance of a trailing stop in basis points.
+    #[schema(minimum = 1, maximum = 9999)]
+    trailing_basis_points: Option<u32>,
     /// The new total quantity, including the filled quantity.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,

@@ -58,7 +58,7 @@ pub(super) fn of(
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {
     let rejected = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
-    let mut terms = requested.terms;
+    let (mut terms, funded_at) = super::conditions::preview(state, &requested.terms)?;
     if let Some(amount) = requested.amount {
         terms.qty = quantity_for(state, instrument, &terms, amount).map_err(rejected)?;
     }
@@ -83,7 +83,7 @@ pub(super) fn of(
     let at = |price| with_fee(ledger.value(rules, price, terms.qty), fees.highest());
     let cost = match terms.order_type {
         _ if !state.has_rules_6() => at(limit),
-        OrderType::Limit | OrderType::StopLimit => at(limit),
+        OrderType::Limit | OrderType::StopLimit => at(funded_at.unwrap_or(limit)),
         OrderType::Stop => at(terms.stop_price),
         OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, fees.taker),
         OrderType::Market => at(instrument.reference),

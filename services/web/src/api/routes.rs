@@ -37,6 +37,7 @@ pub(super) fn needing_state() -> Vec<Route> {
         (Read, routes!(funding::show_withdrawal)),
         (Read, routes!(wallet::reads::accounts)),
         (Read, routes!(wallet::reads::account)),
+        (Read, routes!(wallet::sums::sums)),
         (Read, routes!(wallet::reads::history)),
         (Read, routes!(wallet::reads::postings)),
         (Read, routes!(wallet::reads::transfer)),

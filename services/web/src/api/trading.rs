@@ -22,16 +22,17 @@ use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
 use crate::history::{FinishedOrder, LogKey, cancel_reason_of};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
-use crate::pending::RequestOutcome;
+use crate::pending::{OrderReport, RequestOutcome};
 use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
+use crate::stop_conditions::Condition;
 use axum::http::StatusCode;
 use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
 use wire::event::RejectReason;
 use wire::terms::{SelfTrade, Side, Terms};
-use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, SessionId, Symbol};
+use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId, Symbol};
 
 /// The most history records scanned when looking up a finished order by id.
 const MAX_SEARCHED: u64 = 100_000;
@@ -217,9 +218,7 @@ async fn place_order(
         RequestOutcome::Reported(report) => {
             known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
-            let json = known.json.clone();
-            app.answered.record(app.state().place.outbound, trader.session, &report, known);
-            order(StatusCode::CREATED, json)
+            order(StatusCode::CREATED, record_answer(app, trader, &report, known).await)
         }
         RequestOutcome::EngineRejected { reason: RejectReason::DuplicateClOrdId, .. } => {
             let key = key.ok_or_else(idempotency::reused)?;
@@ -238,6 +237,17 @@ async fn place_order(
             order(StatusCode::CREATED, find_order(app, trader, id)?)
         }
     }
+}
+
+/// Caches an order that the gateway has reported, and returns it for the response.
+async fn record_answer(app: &App, trader: Trader, report: &OrderReport, known: Box<KnownOrder>) -> Order {
+    let (json, has_condition) = (known.json.clone(), Condition::of(&known.terms).is_some());
+    app.answered.record(app.state().place.outbound, trader.session, report, known);
+    // Only the events give a trailing stop's price, or say that a stop-loss has triggered at once.
+    if has_condition && Box::pin(AnsweredOrders::wait_until_reflected(app)).await {
+        return find_order(app, trader, report.order).unwrap_or(json);
+    }
+    json
 }
 
 /// The ClOrdID for a request: derived from its idempotency key, or generated if it has none.
@@ -310,10 +320,10 @@ async fn change_known(
     if find_repeated(app, trader, key.as_ref(), is_same)?.is_some() {
         return order(StatusCode::OK, find_order(app, trader, id)?);
     }
+    changes.check(&known.terms)?;
     let terms = changes.apply(&known.terms);
     let mut changed = Box::new(known.clone());
-    let text = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
-    (changed.json.price, changed.json.stop_price) = (text(terms.price), text(terms.stop_price));
+    changed.json.set_prices(terms, decimals);
     changed.terms = terms;
     let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals);
     alter(app, trader, id, key.as_ref(), changed, ReplaceOrCancel { symbol, kind }, &is_same).await
@@ -372,9 +382,7 @@ async fn alter(
                 known.cl_ord_id = cl_ord_id;
             }
             known.update(&report);
-            let json = known.json.clone();
-            app.answered.record(app.state().place.outbound, trader.session, &report, known);
-            order(StatusCode::OK, json)
+            order(StatusCode::OK, record_answer(app, trader, &report, known).await)
         }
         // The engine has seen this ClOrdID before, perhaps in a first attempt sent through another web node.
         // Wait for that request's events, to tell a retry from a different request with the same key.
@@ -629,9 +637,13 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
     Problem::new(status, code, error.to_string()).with_retry_after(Nanos::SECOND)
 }
 
-/// Fails if the engine has rejected an order with these terms because its stop price is already reached.
+/// Fails if the engine has rejected an order with these terms because of its condition, or because its stop
+/// price is already reached.
 fn check_stop(app: &App, terms: &Terms, outcome: &RequestOutcome) -> Result<(), Problem> {
     match outcome {
+        RequestOutcome::EngineRejected { reason, .. } if Condition::of(terms).is_some() => {
+            super::conditions::explain(&app.state(), terms, *reason).map_or(Ok(()), Err)
+        }
         RequestOutcome::EngineRejected { reason: RejectReason::StopPriceRefused, .. } => {
             refusals::of_reached_stop(&app.state(), terms).map_or(Ok(()), Err)
         }

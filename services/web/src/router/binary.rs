@@ -9,18 +9,22 @@ use super::report::{LedgerReport, LedgerResult, ReportedBalance};
 use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
+use crate::stop_conditions::Condition;
 use client::{
-    Answer, CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport,
-    IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations, Outcome, RejectCode,
-    ReplaceOrder, Report, Request, Stream,
+    Answer, CancelOrder, Client, ConditionalOrder, ConditionalReplace, Config, Connector, Error,
+    ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations,
+    Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
 };
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use wire::Price;
 use wire::batch::{HistoryId, Operation};
 use wire::event::RejectReason;
 use wire::keys::ActsFor;
+use wire::stops::{StopLoss, Trail};
 use wire::terms::MassScope;
+use wire::terms::Terms;
 use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
 
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
@@ -187,6 +191,44 @@ fn message(
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) =
         (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
+    if let RequestKind::New(folded, _) | RequestKind::Replace(_, folded, _) = kind
+        && let (terms, Some(condition)) = Condition::unfold(folded)
+    {
+        let (terms, stop_loss, trail) = match condition {
+            Condition::StopLoss(stop_loss) => (terms, stop_loss, Trail::default()),
+            Condition::Trail(trail) => (Terms { stop_price: Price(0), ..terms }, StopLoss::default(), trail),
+        };
+        let (terms, stop_loss_price, stop_loss_limit) = (terms.into(), stop_loss.stop_price, stop_loss.limit);
+        let (trail_ticks, trail_basis_points) = (trail.ticks, trail.basis_points);
+        return Some(match kind {
+            RequestKind::Replace(order, ..) if stop_loss.is_triggered != 0 => {
+                ReplaceOrder { terms, order_id, on_behalf_of, request_id, original_id: text(order) }.into()
+            }
+            RequestKind::Replace(order, ..) => ConditionalReplace {
+                terms,
+                order_id,
+                on_behalf_of,
+                stop_loss_price,
+                stop_loss_limit,
+                trail_ticks,
+                trail_basis_points,
+                request_id,
+                original_id: text(order),
+            }
+            .into(),
+            _ => ConditionalOrder {
+                terms,
+                account,
+                on_behalf_of,
+                stop_loss_price,
+                stop_loss_limit,
+                trail_ticks,
+                trail_basis_points,
+                request_id,
+            }
+            .into(),
+        });
+    }
     Some(match kind {
         RequestKind::New(terms, _) => {
             NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()

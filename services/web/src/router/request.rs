@@ -2,8 +2,10 @@
 
 use super::ledger::LedgerRequest;
 use crate::json::{Decimals, amount};
+use crate::stop_conditions::Condition;
 use fix::Fields;
 use fix::tags::{self, msg_type};
+use wire::stops::{StopLoss, Trail};
 use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce, Trading};
 use wire::{ClOrdId, InstrumentId, Money, Nanos, OrderId, Qty, Symbol};
 
@@ -136,7 +138,21 @@ impl ExchangeRequest {
 }
 
 /// Writes all terms but the quantity.
-fn write_terms(fields: &mut Fields<'_>, terms: &Terms, decimals: Decimals) {
+fn write_terms(fields: &mut Fields<'_>, folded: &Terms, decimals: Decimals) {
+    let (terms, condition) = Condition::unfold(*folded);
+    match condition {
+        Some(Condition::StopLoss(StopLoss { stop_price, limit, is_triggered: 0 })) => {
+            fields.decimal(tags::STOP_LOSS_PX, stop_price.0, decimals.price);
+            if limit.0 != 0 {
+                fields.decimal(tags::STOP_LOSS_LIMIT_PX, limit.0, decimals.price);
+            }
+        }
+        Some(Condition::Trail(Trail { ticks: 0, basis_points, .. })) => {
+            fields.u64(tags::TRAIL_BASIS_POINTS, basis_points.into())
+        }
+        Some(Condition::Trail(Trail { ticks, .. })) => fields.u64(tags::TRAIL_TICKS, ticks.into()),
+        _ => {}
+    }
     let (order_type, priced, stops) = match terms.order_type {
         OrderType::Market => ('1', false, false),
         OrderType::Limit => ('2', true, false),
@@ -147,7 +163,7 @@ fn write_terms(fields: &mut Fields<'_>, terms: &Terms, decimals: Decimals) {
     if priced {
         fields.decimal(tags::PRICE, { terms.price }.0, decimals.price);
     }
-    if stops {
+    if stops && condition.is_none() {
         fields.decimal(tags::STOP_PX, { terms.stop_price }.0, decimals.price);
     }
     let time_in_force = match terms.time_in_force {

@@ -4,9 +4,11 @@
 //! balance is inline, since most accounts have just one. Rarer data lives in side maps.
 
 use super::Posting;
+use super::scan::{Change, Changes};
 use hashbrown::HashTable;
 use persist::{Malformed, Persist, Reader};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use twox_hash::XxHash3_64;
 use wire::batch::{Action, NO_HIGHEST, NO_LOWEST, SetBounds};
 use wire::event::{AccountMoved, AccountOpened, AccountStatusChanged};
@@ -101,6 +103,7 @@ pub(crate) struct Accounts {
     /// The minimum and maximum allowed balance, for each balance on which the owner has set a limit.
     bounds: BTreeMap<(AccountId, CurrencyId), (Money, Money)>,
     metadata: BTreeMap<AccountId, Vec<u8>>,
+    pub(super) changes: Arc<Changes>,
 }
 
 fn hash(seed: u64, name: AccountName) -> u64 {
@@ -356,6 +359,11 @@ impl Accounts {
         if !posting.changes_account() || self.account(account).is_none() {
             return (0, 0);
         }
+        if self.changes.are_wanted() {
+            let before =
+                self.totals_of(account).find(|(of, _)| *of == currency).map_or(0, |(_, total)| total);
+            self.changes.push(Change { account, currency, before, after: posting.total() });
+        }
         self.set_withheld((account, currency), posting.withheld);
         let Some(balance) = self.balance_mut(account, currency) else { return (0, 0) };
         let (previous, nth) = (balance.last, balance.postings.saturating_add(1));
@@ -394,18 +402,28 @@ impl Accounts {
         self.owned.get(&owner)?.first().map(|index| AccountId(self.first.0 + index))
     }
 
-    /// The sum of all available and reserved balances, by currency. This scans every account.
-    pub(crate) fn totals(&self) -> BTreeMap<CurrencyId, i128> {
-        let first = self.chunks.iter().flatten().map(|account| (account.currency, account.balance.available));
-        let other_currencies =
-            self.other_currencies.iter().map(|((_, currency), balance)| (*currency, balance.available));
-        let withheld = self.withheld.iter().map(|((_, currency), withheld)| (*currency, *withheld));
-        let mut totals = BTreeMap::new();
-        first
-            .chain(other_currencies)
-            .chain(withheld)
-            .for_each(|(currency, money)| *totals.entry(currency).or_default() += money.0);
-        totals
+    /// An account's available and reserved money together, by currency.
+    pub(super) fn totals_of(&self, account: AccountId) -> impl Iterator<Item = (CurrencyId, i128)> {
+        let total = move |(currency, balance): (_, Balance)| {
+            (currency, { balance.available }.0 + self.withheld(account, currency).0)
+        };
+        self.all_balances(account).map(total)
+    }
+
+    /// The accounts of `owner`, or of everybody, in ascending order and without the first `skipped`.
+    pub(crate) fn in_order(
+        &self,
+        owner: Option<ParticipantId>,
+        skipped: usize,
+    ) -> impl Iterator<Item = AccountId> {
+        let owned = owner.and_then(|owner| self.owned.get(&owner)?.get(skipped..)).unwrap_or_default();
+        let all = if owner.is_none() { skipped..self.len() } else { 0..0 };
+        // `push` has checked that each index fits.
+        owned
+            .iter()
+            .copied()
+            .chain(all.map(|index| index as u32))
+            .map(|index| AccountId(self.first.0 + index))
     }
 
     /// Adds a posting's credit to its balance's total credits, and returns the new total. Returns 0 if the

@@ -14,6 +14,7 @@
 //! | `references` | the index from reference to postings |
 //! | `statement` | merges the postings with all other changes to a participant's accounts |
 //! | `retention` | decides which postings outlive `[archive] postings` |
+//! | `scan` | visits all balances at one position of the log |
 //! | `holds` | the open holds |
 //! | `sent_money` | cross-cluster transfers in flight |
 //! | `upgrade` | converts postings written by release 0.1 |
@@ -32,6 +33,7 @@ mod postings;
 mod recent_ids;
 mod references;
 mod retention;
+mod scan;
 mod sent_money;
 mod statement;
 #[cfg(test)]
@@ -44,6 +46,7 @@ pub(crate) use accounts::{Accounts, Funds};
 pub(crate) use details::{Details, DetailsLog};
 pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind};
 pub(crate) use retention::{remove_postings, transit_postings_after};
+pub(crate) use scan::{Change, scan};
 pub(crate) use sent_money::OpenTransfer;
 pub(crate) use statement::{Cursor, Entries, FurtherEntry, IDS_PER_POSITION, Statement};
 pub(crate) use transfers::{IdKind, TransferIndex};

@@ -180,6 +180,11 @@ impl Posting {
         }
     }
 
+    /// The available and reserved balance after this posting together.
+    pub(crate) const fn total(&self) -> i128 {
+        self.available.0 + self.withheld.0
+    }
+
     /// The balance after this posting.
     pub(crate) fn funds(&self) -> Funds {
         Funds { available: self.available, withheld: self.withheld, credits: self.credits }

@@ -16,6 +16,7 @@ pub(crate) mod ledger;
 pub mod long_text;
 pub mod market;
 pub mod quotes;
+pub mod stops;
 pub mod strings;
 pub mod terms;
 pub(crate) mod texts;

@@ -176,6 +176,7 @@ impl Model {
             return Err(RejectReason::OrderMismatch);
         }
         asked.min = 0;
+        let (mut asked, condition) = self.requested_condition(asked, Some(old))?;
         self.check_terms(&asked)?;
         self.check_tick_table(&asked, Some(&old.ask))?;
         let is_filled = asked.qty <= old.cum;
@@ -197,6 +198,10 @@ impl Model {
         if !old.triggered {
             self.check_stop_waits(&asked)?;
         }
+        self.check_stop_loss(
+            &Order { ask: asked.normalized(), limit: asked.price, condition, ..*old },
+            Some(old),
+        )?;
         if self.rules < 3 && self.cl_ord_ids_left() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
         }
@@ -214,7 +219,7 @@ impl Model {
         let keeps = keeps || self.fault == Some(Fault::ReplaceKeepsPriority);
         let keeps_limit = keeps && !ask.has_limit();
         let limit = if keeps_limit { old.limit } else { self.worst_price(&ask) };
-        let mut order = Order { ask, limit, cl_ord_id: c.cl_ord_id, ..*old };
+        let mut order = Order { ask, limit, cl_ord_id: c.cl_ord_id, condition, ..*old };
         if !keeps_limit {
             order.funded_at = self.funding_price(&order, false);
         }

@@ -75,7 +75,7 @@ impl Model {
     /// Where the order's money is withheld while it waits.
     pub(super) fn funding_price(&self, order: &Order, at_once: bool) -> i64 {
         match order.ask.side {
-            _ if self.rules < 6 || order.ask.has_limit() => order.limit,
+            _ if self.rules < 6 || order.ask.has_limit() => order.valued_at(),
             Side::Sell => order.limit,
             Side::Buy if at_once => 0,
             Side::Buy => self.measured_from(&order.ask),
@@ -86,7 +86,7 @@ impl Model {
     pub(super) fn value_and_cost(&self, order: &Order, at_once: bool) -> (i128, i128) {
         let Ask { instrument, qty, .. } = order.ask;
         if self.rules < 6 || order.ask.has_limit() {
-            return (self.value(instrument, order.limit, qty), 0);
+            return (self.value(instrument, order.valued_at(), qty), 0);
         }
         let offer = if at_once { self.offer(order, qty, None) } else { Offer::default() };
         let price = [offer.last, self.measured_from(&order.ask)].into_iter().find(|price| *price != 0);

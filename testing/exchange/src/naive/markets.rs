@@ -49,7 +49,7 @@ impl Model {
         if attached.get(AttachmentKind::TickTable).is_some() {
             market.ticks = Some(TickBand::all_of(attached)).filter(|bands| is_tick_table(bands))?.to_vec();
             let orders = self.orders.iter().filter(|o| o.ask.instrument == { terms.instrument });
-            let prices = orders.flat_map(|o| [o.ask.price, o.ask.stop]);
+            let prices = orders.flat_map(super::order::Order::prices);
             let ticks = market.ticks.iter().map(|band| { band.tick }.0);
             terms.tick = Price(ticks.chain(prices).fold(0, common_divisor));
         }

@@ -24,6 +24,7 @@ mod quotes;
 mod sessions;
 mod slices;
 mod status;
+mod stop_conditions;
 mod trading;
 
 use crate::support::{OwnedEvent, OwnedExtension, SentEvent};

@@ -2,6 +2,7 @@
 
 use super::forgetting::Found;
 use super::order::{Ask, LadderKind, Order};
+use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
 use wire::command::{Checks, NewOrder, OrderType, Phase, Side, Terms, TimeInForce};
@@ -239,13 +240,18 @@ impl Model {
             ladder: LadderKind::Book,
             rank: 0,
             triggered: false,
+            condition: Condition::None,
         };
         order.show();
         order
     }
 
     /// Checks 1 to 19: the accepted order, or the reason and the earlier order with its ClOrdID.
-    fn check_new(&self, c: &NewOrder, refusal: Option<RejectReason>) -> Result<Order, (RejectReason, u64)> {
+    fn check_new(
+        &self,
+        c: &NewOrder,
+        condition: Result<Condition, RejectReason>,
+    ) -> Result<Order, (RejectReason, u64)> {
         let (session, asked) = (c.session, Ask::of(&c.terms));
         if !self.is_logged_on(session) {
             return Err((RejectReason::NotLoggedOn, 0));
@@ -259,21 +265,28 @@ impl Model {
             Found::Order(order) => return Err((RejectReason::DuplicateClOrdId, { order.order }.0)),
             Found::Ended(id) => return Err((RejectReason::DuplicateClOrdId, id)),
         }
-        refusal.map_or(Ok(()), |reason| Err((reason, 0)))?;
+        let condition = condition.map_err(|reason| (reason, 0))?;
         if !self.instruments.contains_key(&asked.instrument.0) {
             return Err((RejectReason::UnknownInstrument, 0));
         }
-        self.check_order(c, asked).map_err(|reason| (reason, 0))
+        self.check_order(c, asked, condition).map_err(|reason| (reason, 0))
     }
 
     /// Checks 4 to 19.
-    pub(super) fn check_order(&self, c: &NewOrder, asked: Ask) -> Result<Order, RejectReason> {
+    pub(super) fn check_order(
+        &self,
+        c: &NewOrder,
+        asked: Ask,
+        condition: Condition,
+    ) -> Result<Order, RejectReason> {
         self.check_terms(&asked)?;
         self.check_tick_table(&asked, None)?;
         self.check_phase(&asked)?;
         self.check_price(&asked)?;
         self.check_stop_waits(&asked)?;
         let (mut order, at_once) = (self.order_of(c, asked.normalized()), self.never_rests(&asked));
+        order.condition = condition;
+        self.check_stop_loss(&order, None)?;
         order.funded_at = self.funding_price(&order, at_once);
         self.check_room(&order)?;
         self.check_account(&order)?;
@@ -327,9 +340,13 @@ impl Model {
         if !Ask::of(&c.terms).is_stop() {
             self.report_crossed(&Ask::of(&c.terms), self.participant_of(c.session));
         }
-        let qty = self.quantity_of(c);
-        let c = &NewOrder { terms: Terms { qty: qty.map_or(c.terms.qty, Qty), ..c.terms }, ..*c };
-        match self.check_new(c, qty.err()) {
+        let completed = self
+            .quantity_of(c)
+            .and_then(|qty| self.requested_condition(Ask { qty, ..Ask::of(&c.terms) }, None));
+        let with =
+            |(ask, _): (Ask, _)| Terms { qty: Qty(ask.qty), stop_price: wire::Price(ask.stop), ..c.terms };
+        let c = &NewOrder { terms: completed.map_or(c.terms, with), ..*c };
+        match self.check_new(c, completed.map(|(_, condition)| condition)) {
             Ok(order) => self.accept(order),
             Err((reason, original)) => {
                 let order = Self::rejected_view(c);

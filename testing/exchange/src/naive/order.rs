@@ -1,5 +1,6 @@
 //! An open order of the model, and its terms in plain numbers.
 
+use super::stop_conditions::Condition;
 use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{OrderStatus, OrderView};
 use wire::market::Fees;
@@ -145,6 +146,7 @@ pub(super) struct Order {
     pub(super) rank: u64,
     /// It was a stop order.
     pub(super) triggered: bool,
+    pub(super) condition: Condition,
 }
 
 impl Order {

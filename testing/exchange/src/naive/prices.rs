@@ -193,6 +193,9 @@ impl Model {
         if (known.last, known.reference) != (last.0, reference) {
             (known.last, known.reference) = (last.0, reference);
             self.announce_bands(id, act);
+            if last.0 != 0 {
+                self.trail(id, last.0, false);
+            }
         }
     }
 

@@ -239,7 +239,10 @@ impl Model {
             cl_ord_id: ClOrdId::of_quote(event),
             account: c.account,
         };
-        let Ok(order) = self.check_order(&request, Ask::of(&terms)) else { return };
+        let Ok(order) = self.check_order(&request, Ask::of(&terms), super::stop_conditions::Condition::None)
+        else {
+            return;
+        };
         self.quoting.entry_ids.insert(OrderId::of_quote(event).0, entry);
         if self.rules >= 7 && self.instruments[&{ terms.instrument }.0].reference != 0 {
             let present = self.centres(&order);

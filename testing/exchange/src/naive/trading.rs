@@ -1,6 +1,7 @@
 //! §3, §4 and §6: matching of an incoming order, allocation at a price, and the stops that trades trigger.
 
 use super::order::{LadderKind, Order};
+use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use wire::command::{Algorithm, OrderType, Phase, SelfTrade, Side, TimeInForce};
 use wire::event::{CancelReason, Filled, Liquidity, OrderView, Restated, Triggered};
@@ -54,11 +55,20 @@ impl Model {
                 Side::Sell => o.ask.stop - must_pass >= low,
             };
             let of = |side: Side| {
-                let stops = self.stop_queue(instrument, side);
+                let mut stops = self.stop_queue(instrument, side);
+                stops.retain(|o| o.condition == Condition::None);
                 if self.fault == Some(Fault::StopsByNumber) {
-                    return stops.into_iter().filter(reached).map(|o| o.id).min();
+                    stops.sort_by_key(|o| o.id);
                 }
-                stops.into_iter().find(reached).map(|o| o.id)
+                let plain = stops.into_iter().find(reached).map(|o| (o.ask.stop, o.id));
+                match (self.first_reached_condition(instrument, side, (low, high)), plain) {
+                    (Some((stop, _)), Some((other, id)))
+                        if other != stop && (other < stop) == (side == Side::Buy) =>
+                    {
+                        Some(id)
+                    }
+                    (first, plain) => first.or(plain).map(|(_, id)| id),
+                }
             };
             let next = match (of(Side::Buy), of(Side::Sell)) {
                 (Some(buy), Some(sell)) => buy.min(sell),
@@ -69,7 +79,11 @@ impl Model {
                 continue;
             }
             let at = self.find(next);
-            let order = self.orders.remove(at);
+            let mut order = self.orders.remove(at);
+            if self.trigger_stop_loss(order, span) {
+                continue;
+            }
+            self.tighten_protection(&mut order);
             self.report_crossed(&order.ask, order.participant);
             let order = self.trigger(order);
             if self.phase(instrument) == Phase::Continuous {
@@ -356,6 +370,7 @@ impl Model {
         {
             known.prices.centre = price;
         }
+        self.trail(instrument, price, roles[0] != Liquidity::Auction);
         let ids = [first.id, second.id];
         let mut rates = [first.fees.taker, second.fees.taker];
         if roles[0] == Liquidity::Maker {

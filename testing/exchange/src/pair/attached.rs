@@ -9,13 +9,14 @@ use wire::attachment::{
     OwnSwitch, ShortSale,
 };
 use wire::auction::{Corridor, PriceControls};
-use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
+use wire::command::{MassCancel, MassScope, NewOrder, OrderType, Side, Terms};
 use wire::event::OrderView;
 use wire::extra::{MassQuote, ResetTime, SetReference};
 use wire::quotes::{
     EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry,
     QuoteSide,
 };
+use wire::stops::{StopLoss, Trail};
 use wire::{AttachmentKind, InstrumentId, Money, Nanos, OrderId, Price, Qty, ReportSeq, Rules, SessionId};
 use zerocopy::IntoBytes;
 
@@ -117,9 +118,46 @@ fn for_participant(model: &Model, request: MassCancel, d: &mut Draw) -> OwnedCom
     }
 }
 
+/// A stop-loss a few ticks from the order's limit, rarely an invalid one.
+fn stop_loss(terms: &Terms, d: &mut Draw) -> StopLoss {
+    let step = if terms.side == Side::Buy { 5 } else { -5 };
+    let stop = { terms.price }.0.saturating_add(step * d.weighed(&[(1, 0), (10, 2), (10, 4), (10, 6)]));
+    let limit = d.weighed(&[(20, 0), (10, stop), (10, stop.saturating_add(2 * step)), (1, 1_003), (1, -5)]);
+    StopLoss { stop_price: Price(stop), limit: Price(limit), is_triggered: d.one_in(100).into() }
+}
+
+/// A distance of a few ticks, rarely an invalid one.
+fn trail(d: &mut Draw) -> Trail {
+    let (ticks, basis_points) = d.weighed(&[
+        (10, (1, 0)),
+        (10, (4, 0)),
+        (10, (0, 70)),
+        (10, (0, 230)),
+        (1, (300, 0)),
+        (1, (1, 1)),
+        (1, (0, 10_000)),
+    ]);
+    Trail { ticks, basis_points, tick: Price(d.of(&[0, 7])) }
+}
+
 /// Gives some commands the attachments of rules 9.
-pub(super) fn with_rules_9(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
+pub(super) fn with_rules_9(command: OwnedCommand, model: &Model, d: &mut Draw) -> OwnedCommand {
     match command {
+        OwnedCommand::NewOrder(NewOrder { terms, .. }) => match terms.order_type {
+            _ if d.one_in(200) => command.with(&stop_loss(&terms, d)).with(&trail(d)),
+            OrderType::Limit if d.one_in(8) => command.with(&stop_loss(&terms, d)),
+            OrderType::Stop if d.one_in(2) => command.with(&trail(d)),
+            _ => command,
+        },
+        OwnedCommand::ReplaceOrder(replace) => {
+            match model.conditions_of(replace.session, replace.orig_cl_ord_id) {
+                _ if d.one_in(2) => command,
+                (true, _) => command.with(&stop_loss(&{ replace.terms }, d)),
+                (_, true) => command.with(&trail(d)),
+                _ if d.one_in(30) => command.with(&trail(d)),
+                _ => command,
+            }
+        }
         OwnedCommand::EndDay(_) if d.one_in(3) => command.with(&KeepPhases(1)),
         OwnedCommand::SessionMark(_) if !d.one_in(4) => {
             command.with(&ConfirmedReport(ReportSeq(d.below(200) as u32)))

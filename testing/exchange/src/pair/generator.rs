@@ -180,7 +180,7 @@ impl Generator {
             if has_rules_6 { self.further_sessions(model, &mut d.fork()) } else { Vec::new() };
         let command = if has_rules_6 { self.command(model, &mut d.fork()) } else { self.command(model, d) };
         let command = if self.latest >= Rules(9) {
-            super::attached::with_rules_9(command, &mut d.fork())
+            super::attached::with_rules_9(command, model, &mut d.fork())
         } else {
             command
         };

@@ -17,6 +17,10 @@ fn line(event: &OwnedEvent) -> String {
             format!("{} filled {qty} at {price} ({:?}{fee})", b.order.cl_ord_id, b.liquidity)
         }
         OwnedEvent::Cancelled(b) => format!("{} {:?}: {:?}", b.order.cl_ord_id, b.order.status, b.reason),
+        OwnedEvent::Replaced(b) if b.precedes_trigger() => format!("{} leaves the book", b.orig_cl_ord_id),
+        OwnedEvent::Replaced(b) if b.is_trigger() => {
+            format!("{} triggered at {}", b.order.cl_ord_id, { b.order.terms.price }.0)
+        }
         OwnedEvent::Replaced(b) => format!("{} replaces {}", b.order.cl_ord_id, b.orig_cl_ord_id),
         OwnedEvent::CancelRejected(b) => format!("{} refused: {:?}", b.request, b.reason),
         OwnedEvent::Triggered(b) => format!("{} triggered", b.order.cl_ord_id),

@@ -140,6 +140,8 @@ impl HistoryChecker {
             );
             // The answer to its mass quote stands for such an event.
             let is_report = is_report && event.attachments().get(AttachmentKind::Requoted).is_none();
+            let is_report =
+                is_report && !matches!(event.data(), Ok(EventData::Replaced(e)) if e.precedes_trigger());
             (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)
         })
     }
@@ -200,6 +202,7 @@ impl HistoryChecker {
             Ok(EventData::Accepted(e)) => ('0', e.order, e.order.cl_ord_id),
             Ok(EventData::Rejected(e)) => ('8', e.order, e.order.cl_ord_id),
             Ok(EventData::Filled(e)) => ('F', e.order, e.order.cl_ord_id),
+            Ok(EventData::Replaced(e)) if e.is_trigger() => ('D', e.order, e.order.cl_ord_id),
             Ok(EventData::Replaced(e)) => ('5', e.order, e.order.cl_ord_id),
             Ok(EventData::Triggered(e)) => ('D', e.order, e.order.cl_ord_id),
             Ok(EventData::Restated(e)) => ('D', e.order, e.order.cl_ord_id),

@@ -11,7 +11,9 @@
 //   stall        stops reading at the next report
 //   attempts N   reads again, and waits until it has sent N more Logons
 //   fills N      reads again, and waits until it has N fills in all
-// Each answer has: unknown (the orders without an outcome), silence (the longest time without an answer during a
+//   send FIELDS  sends a message whose fields, from 35 on, are separated by |
+//   reports N    waits for N more reports of such messages' orders, and answers with only these
+// Each other answer has: unknown (the orders without an outcome), silence (the longest time without an answer during a
 // flow, in seconds, since the last `settle`), logons (the MsgSeqNum of each Logon of the exchange), refusals (the
 // number of Logouts that answered a Logon) and fills (their ExecIDs).
 
@@ -84,6 +86,30 @@ public:
                   << ",\"logons\":" << json_list(logons) << ",\"refusals\":" << refusals
                   << ",\"fills\":" << (command == "fills" ? json_list(fills) : "[]") << "}" << std::endl;
         if (command == "settle") silence = Seconds(0);
+    }
+
+    void send(const std::string& fields) {
+        Lock lock(mutex);
+        wait(lock, [this] { return is_logged_on; });
+        keeps_reports = true;
+        lock.unlock();
+        FIX::Message message;
+        message.setField(FIX::TransactTime(FIX::UtcTimeStamp(), 3));
+        std::istringstream rest(fields);
+        for (std::string tag, value; std::getline(rest, tag, '=') && std::getline(rest, value, '|');) {
+            (tag == "35" ? static_cast<FIX::FieldMap&>(message.getHeader()) : message).setField(std::stoi(tag), value);
+        }
+        FIX::Session::sendToTarget(message, session);
+        std::cout << "{}" << std::endl;
+    }
+
+    void print_reports(size_t count) {
+        Lock lock(mutex);
+        wait(lock, [this, count] { return reports.size() >= count; });
+        std::string list;
+        for (const auto& report : reports) list += (list.empty() ? "\"" : ",\"") + report + "\"";
+        std::cout << "{\"reports\":[" << list << "]}" << std::endl;
+        reports.clear();
     }
 
 private:
@@ -175,9 +201,13 @@ private:
 
     // A failed test shows the session's messages.
     static void show(const char* direction, const FIX::Message& message) {
+        std::cerr << direction << " " << readable(message) << "\n";
+    }
+
+    static std::string readable(const FIX::Message& message) {
         std::string text = message.toString();
         std::replace(text.begin(), text.end(), '\x01', '|');
-        std::cerr << direction << " " << text << "\n";
+        return text;
     }
 
     void fromApp(const FIX::Message& message, const FIX::SessionID&) noexcept override {
@@ -186,6 +216,7 @@ private:
         if (is_measuring) silence = std::max<Seconds>(silence, Clock::now() - heard_at);
         heard_at = Clock::now();
         is_measuring = rate > 0;
+        if (keeps_reports) reports.push_back(readable(message));
         // An ExecutionReport names its order by 11, a BusinessMessageReject by 379.
         for (int tag : {11, 379}) {
             if (message.isSetField(tag)) answered += unknown.erase(std::stol(message.getField(tag).substr(1)));
@@ -205,7 +236,8 @@ private:
     std::mutex mutex;
     std::condition_variable changed;
     size_t rate = 0, sent = 0, answered = 0, attempts = 0, refusals = 0;
-    bool is_logged_on = false, is_stalled = false, is_measuring = false;
+    bool is_logged_on = false, is_stalled = false, is_measuring = false, keeps_reports = false;
+    std::vector<std::string> reports;
     std::set<long> unknown, fills;
     std::vector<long> logons;
     Clock::time_point heard_at;
@@ -217,7 +249,9 @@ int main(int count, char** arguments) {
     for (std::string line, command; std::getline(std::cin, line);) {
         size_t number = 0;
         std::istringstream(line) >> command >> number;
-        broker.run(command, number);
+        if (command == "send") broker.send(line.substr(command.size() + 1));
+        else if (command == "reports") broker.print_reports(number);
+        else broker.run(command, number);
     }
     // Destructors would wait for the other threads.
     std::_Exit(0);

@@ -460,3 +460,37 @@ fn operators_do_only_what_they_may_and_money_needs_a_second_one() {
     assert_eq!(balances()[0]["available"], "12.500000");
     venue.0.stop();
 }
+
+#[test]
+fn the_trial_balance_is_the_same_from_an_engine_and_a_web_node_and_the_overview_has_todays_business() {
+    let mut venue = Venue::with_pairs();
+    let seller = venue.customer(1, &venue.create("users:1", &[("BTC", "2"), ("AMZN", "5")]).1);
+    let buyer = venue.customer(1, &venue.create("=users:2", &[("EUR", "30000")]).1);
+    venue.wait_for_balance(&buyer, "EUR", ["30000.000000", "0.000000"]);
+    place(&seller, &order("XBT-EUR", "sell", "1", "40000.00"));
+    place(&buyer, &order("XBT-EUR", "buy", "0.5", "40000.00"));
+    venue.restart_web_node(1);
+    let operator = venue.operator(1, "anna");
+    let of_engine = |flag| venue.0.cluster.console(&["trial-balance", flag]).unwrap();
+    let rows = || serde_json::from_str::<Value>(&of_engine("--json")).unwrap()["rows"].clone();
+    venue.wait_until("both agree", || operator.get("/admin/v1/trialBalance").body["rows"] == rows());
+    assert_eq!(operator.get("/admin/v1/trialBalance").body["balanced"], true);
+    let table = of_engine("--csv");
+    for line in [
+        "EUR,'=users:*,1,0.000000,9960.000000,9960.000000",
+        "EUR,fees,1,0.000000,20.000000,20.000000",
+        "EUR,bank,1,30000.000000,0.000000,-30000.000000",
+        "EUR,total,4,30000.000000,30000.000000,0.000000",
+        "AMZN,users:*,1,0,5,5",
+    ] {
+        assert!(table.contains(&format!("{line}\r\n")), "{line}: {table}");
+    }
+    let business = operator.get("/admin/v1/business").body;
+    let euros =
+        business["currencies"].as_array().unwrap().iter().find(|figures| figures["code"] == "EUR").unwrap();
+    assert_eq!(euros["customerFunds"], "29980.000000");
+    // The day may have ended since the trade.
+    let today = json!([euros["trades"], euros["volume"], euros["fees"]]);
+    let is_past_midnight = venue.0.cluster.clock().now().0 / wire::Nanos::SECOND.0 % 86_400 < 600;
+    assert!(today == json!([1, "20000.000000", "20.000000"]) || is_past_midnight, "{today}");
+}

@@ -83,6 +83,7 @@ mod web_bots;
 mod web_deadlines;
 mod web_keys;
 mod web_market;
+mod web_stop_conditions;
 mod webhooks;
 mod wrong_clocks;
 #[cfg(lockstep_planted)]

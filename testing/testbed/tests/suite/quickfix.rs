@@ -197,3 +197,40 @@ fn quickfix_has_every_fill_of_the_log_after_a_stall_a_killed_gateway_refused_log
     sweep(&mut broker, &running, 10);
     check(&mut broker, &running, "the next day has begun");
 }
+
+#[test]
+fn quickfix_places_changes_triggers_and_cancels_a_stop_loss_and_a_trailing_stop() {
+    let Some(program) = compile("broker") else { return };
+    let more = "[[session]]\nid = 50\ncomp_id = \"BROKER\"\nparticipant = 1\n".to_owned();
+    let running = Cluster::start(&LocalPlan { more, ..LocalPlan::default() });
+    let store = tempfile::tempdir().unwrap();
+    let mut broker = Broker::start(&program, &running, store.path());
+    // QuickFIX passes on only those reports that its dictionary allows.
+    let mut check = |fields: &str, expected: &[&str]| {
+        broker.run(&format!("send {fields}|55=AMZN|38=1"));
+        let state = broker.run(&format!("reports {}", expected.len()));
+        let reports = state["reports"].as_array().unwrap();
+        assert_eq!(reports.len(), expected.len(), "{fields}: {state}");
+        for (report, expected) in reports.iter().zip(expected) {
+            let has = |field: &str| report.as_str().unwrap().contains(&format!("|{field}|"));
+            assert!(expected.split('|').all(has), "{fields}: {report} lacks {expected}");
+        }
+    };
+    let trade = ["150=0", "150=F", "150=F"];
+    check("35=D|11=Q1|54=1|40=2|44=200", &["150=0"]);
+    check("35=D|11=Q2|54=2|40=1", &trade);
+
+    check("35=D|11=Q3|54=2|40=2|44=220|5054=190", &["150=0|59=1|5054=190.0000"]);
+    check("35=F|11=Q4|41=Q3|54=2", &["150=4"]);
+    check("35=D|11=Q5|54=2|40=3|5057=500", &["150=0|59=1|99=190.0000|5057=500"]);
+    check("35=F|11=Q6|41=Q5|54=2", &["150=4"]);
+    check("35=D|11=Q7|54=2|40=2|44=220|5054=201", &["150=8"]);
+
+    check("35=D|11=Q8|54=2|40=2|44=220|5054=190", &["150=0"]);
+    check("35=G|11=Q9|41=Q8|54=2|40=2|44=230|5054=199|5055=205", &["150=5|44=230.0000|5055=205.0000"]);
+    check("35=D|11=Q10|54=2|40=3|5057=500", &["150=0"]);
+    check("35=G|11=Q11|41=Q10|54=2|40=3|5057=100", &["150=5|99=198.0000|5057=100"]);
+    check("35=D|11=Q12|54=1|40=2|44=198", &["150=0"]);
+    let triggered = ["11=Q9|150=D|378=8|44=205.0000", "11=Q11|150=D|378=8|99=198.0000", "11=Q11|150=4"];
+    check("35=D|11=Q13|54=2|40=1", &[trade, triggered].concat());
+}

@@ -41,6 +41,51 @@ fn legs_have_one_position([one, other]: &[WalletKey; 2]) {
     assert_eq!(update["postings"], page["postings"]);
 }
 
+fn sums_cover_what_a_key_may_read_at_one_position(cluster: &Cluster, [one, other]: &[WalletKey; 2]) {
+    let sum = |query: &str| {
+        let sums = other.read(&format!("/sums?consistent=true&{query}"))["sums"].clone();
+        sums.get(0).map(|sum| (dollars(&sum["balance"]), sum["accounts"].as_u64().unwrap()))
+    };
+    let write = |path: &str, body: &Value| one.write(path, body)["seq"].clone();
+    for account in ["users:1", "users:2", "users-3"] {
+        write("/accounts", &json!({ "account": account }));
+        write(TRANSFER, &terms(&format!("to-{account}"), TREASURY, account, 10));
+    }
+    write("/holds", &with(terms("reserved", "users:1", "users-3", 4), &json!({ "timeout": 3600 })));
+    let seq = write(TRANSFER, &terms("all", "users:2", "users-3", 10)).as_u64().unwrap();
+    write("/holds/reserved/void", &json!({}));
+    assert_eq!(
+        [sum("prefix=users:"), sum("prefix=users"), sum("prefix=nobody")],
+        [Some((10, 1)), Some((30, 2)), None]
+    );
+    assert_eq!(
+        [sum(&format!("prefix=users:&seq={}", seq - 1)), sum("at=2020-01-01T00:00:00Z")],
+        [Some((20, 2)), None]
+    );
+
+    let run = |line: &str| cluster.cluster.console(&line.split(' ').collect::<Vec<_>>()).unwrap();
+    run("transfer 1 users:9 7 USD --open --session CLIENT1");
+    assert_eq!(sum("prefix=users:"), Some((10, 1)), "another participant's account does not count");
+    run("ledger-rights 2 --custody --by anna --why test --yes");
+    assert_eq!(
+        [sum("prefix=users:"), sum(&format!("prefix=users:&seq={seq}"))],
+        [Some((17, 2)), Some((10, 1))]
+    );
+    run("ledger-rights 2 --by anna --why test --yes");
+    let table = run("trial-balance");
+    assert!(
+        table.lines().any(|line| line.split_whitespace().eq([
+            "USD",
+            "users:*",
+            "2",
+            "0.000000",
+            "17.000000",
+            "17.000000"
+        ])),
+        "{table}"
+    );
+}
+
 fn a_past_balance_is_final([one, other]: &[WalletKey; 2]) {
     let ahead = position(&one.get("/accounts/b?consistent=true")) + 20;
     let early = std::thread::scope(|scope| {
@@ -167,6 +212,7 @@ fn readers_are_never_misled() {
     }
     legs_have_one_position(&keys);
     a_past_balance_is_final(&keys);
+    sums_cover_what_a_key_may_read_at_one_position(&cluster, &keys);
     holds_are_listed_and_keep_their_reference(&keys);
     details_and_links_are_shown(&keys);
     a_table_that_is_cut_off_says_so(&keys[0]);

@@ -1,5 +1,5 @@
 //! Encodes order events as ExecutionReport, RequestRejected, MassCancelReport, QuoteReport and AccountReport
-//! messages, preceded by OrderDetails or ProtectionNotice where needed.
+//! messages, preceded by OrderCondition, OrderDetails or ProtectionNotice where needed.
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
@@ -20,8 +20,14 @@ use wire::{
 /// Sends the report of an event about orders.
 pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Event<'_>, data: &EventData<'_>) {
     let (header, attached) = (event.header(), event.attachments());
-    if let Some(report) = execution(event, data) {
+    if let Some(mut report) = execution(event, data) {
         if !attached.is_empty() {
+            if let Some(wire::stops::TrailedStop(stop_price)) = attached.value() {
+                report.terms.stop_price = stop_price;
+            }
+            if let Some(condition) = details::condition_of_report(report.report, attached) {
+                connection.send(now, &condition);
+            }
             details::of_report(report.report, attached)
                 .iter()
                 .for_each(|details| connection.send(now, details));
@@ -128,6 +134,7 @@ fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport>
     let none = ClOrdId::default();
     Some(match *data {
         EventData::Accepted(body) => of(ExecutionKind::Accepted, &body.order, body.order.cl_ord_id),
+        EventData::Replaced(body) if body.is_trigger() => of(ExecutionKind::Triggered, &body.order, none),
         EventData::Replaced(body) => of(ExecutionKind::Replaced, &body.order, body.order.cl_ord_id),
         EventData::Triggered(body) => of(ExecutionKind::Triggered, &body.order, none),
         EventData::Restated(body) => of(ExecutionKind::Restated, &body.order, none),

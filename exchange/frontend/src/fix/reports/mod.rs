@@ -11,6 +11,7 @@ mod quotes;
 mod reference_data;
 mod rejections;
 mod status;
+mod stop_conditions;
 #[cfg(test)]
 mod tests;
 
@@ -77,7 +78,11 @@ pub(crate) fn report<O: Outbox>(
 #[inline]
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
-    // Two kinds are suppressed. The first only records in the log the rejections that the gateway has already
+    // The event that precedes the trigger of a stop-loss exists only for followers of earlier releases.
+    if event.body().is_some_and(Replaced::precedes_trigger) {
+        return true;
+    }
+    // Two more kinds are suppressed. The first only records in the log the rejections that the gateway has already
     // sent. The second is an order event caused by a mass quote, which the mass quote's acknowledgement
     // covers. Drop-copy sessions get no such acknowledgement, so they do receive these order events.
     attached.get(AttachmentKind::RefusedRequests).is_some()
@@ -123,6 +128,9 @@ impl Report<'_> {
             EventData::Cancelled(cancelled) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.cancelled(f, cancelled));
             }
+            EventData::Replaced(replaced) if replaced.is_trigger() => {
+                report.triggered(fix, now, &replaced.order)
+            }
             EventData::Replaced(replaced) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.replaced(f, replaced));
             }
@@ -130,13 +138,7 @@ impl Report<'_> {
                 report
                     .write(fix, now, msg_type::ORDER_CANCEL_REJECT, |f| report.cancel_rejected(f, rejected));
             }
-            EventData::Triggered(triggered) => {
-                report.write(fix, now, msg_type::EXECUTION_REPORT, |f| {
-                    report.order(f, ReportKind::Triggered, &triggered.order, |f| {
-                        f.str(tags::TEXT, "the stop price was reached: the order is active");
-                    });
-                });
-            }
+            EventData::Triggered(triggered) => report.triggered(fix, now, &triggered.order),
             EventData::Restated(restated) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| {
                     report.order(f, ReportKind::Reduced, &restated.order, |f| {
@@ -281,7 +283,12 @@ impl Report<'_> {
         account(f, order.account);
         self.symbol(f, terms.instrument);
         f.char(tags::SIDE, self.side(terms.side));
-        self.terms(f, &terms, decimals);
+        if self.attached.is_empty() {
+            self.terms(f, &terms, decimals);
+        } else {
+            self.terms(f, &stop_conditions::with_current_stop(terms, self.attached), decimals);
+            stop_conditions::write(f, self.attached, decimals, kind, self.header.copied().is_some());
+        }
         if let Some(Amount(amount)) = self.attached.value()
             && let Some(instrument) = self.context.instruments.get(terms.instrument)
         {
@@ -481,6 +488,14 @@ impl Report<'_> {
         } else {
             codes::cancel_text(cancelled.reason)
         }
+    }
+
+    fn triggered<O: Outbox>(&self, fix: &mut Session<O>, now: Nanos, order: &OrderView) {
+        self.write(fix, now, msg_type::EXECUTION_REPORT, |f| {
+            self.order(f, ReportKind::Triggered, order, |f| {
+                f.str(tags::TEXT, "the stop price was reached: the order is active");
+            });
+        });
     }
 
     fn replaced(&self, f: &mut Fields<'_>, replaced: &Replaced) {

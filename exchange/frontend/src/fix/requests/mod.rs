@@ -12,6 +12,7 @@ mod mass;
 mod order;
 mod quotes;
 mod reference_data;
+mod stop_conditions;
 
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
 use calendar::TradingCalendar;
@@ -357,7 +358,7 @@ pub(crate) fn read(
             }
             Err(rejection) => Err(rejection),
         },
-        b"G" => match replace(message, session, client_seq, context) {
+        b"G" => match replace(message, session, client_seq, context, attached) {
             Ok(body) if is_poss_resend => {
                 Ok(Request::PossResend(PossResendRequest::Replace(Extended { body, extension })))
             }
@@ -415,6 +416,7 @@ fn new_order(
     if let Some(amount) = order::read_amount(message, instruments.get(terms.instrument))?.map_err(rejected)? {
         attached.add(&amount);
     }
+    stop_conditions::read(message, &terms, instruments, attached)?.map_err(rejected)?;
     Ok(NewOrder { session, client_seq, terms, cl_ord_id, account })
 }
 
@@ -445,6 +447,7 @@ fn replace(
     session: SessionId,
     client_seq: u32,
     context: order::TermsContext<'_>,
+    attached: &mut AttachmentBuffer,
 ) -> Result<ReplaceOrder, Rejection> {
     let instruments = context.instruments;
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
@@ -460,6 +463,7 @@ fn replace(
     };
     let side = read_side(message, instruments.rules)?.map_err(rejected)?;
     let terms = order::read_terms(message, side, context)?.map_err(rejected)?;
+    stop_conditions::read(message, &terms, instruments, attached)?.map_err(rejected)?;
     Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
 }
 

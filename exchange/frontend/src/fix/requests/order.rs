@@ -4,7 +4,7 @@
 //! instruction would make the order behave differently than the client intends. Purely descriptive fields are
 //! ignored. Prices and quantities are converted exactly and never rounded.
 
-use super::{OrderProblem, read_instrument};
+use super::{OrderProblem, read_instrument, stop_conditions};
 use crate::exchange::reference_data::{Instrument, Instruments};
 use calendar::{TradingCalendar, good_till_expiry};
 use fix::decimal::{self, DecimalError};
@@ -66,6 +66,7 @@ pub(super) fn read_terms(
         };
         let stop_price = match order_type {
             OrderType::Market | OrderType::Limit => Price(0),
+            _ if stop_conditions::is_trailing(message) => Price(0),
             OrderType::Stop | OrderType::StopLimit => fields.price(&STOP_PRICE)?,
         };
         Ok(Terms {
@@ -124,6 +125,7 @@ fn read_order_type(message: &Message<'_>) -> Result<Result<OrderType, OrderProbl
 
 fn read_time_in_force(message: &Message<'_>) -> Result<Result<TimeInForce, OrderProblem>, FieldError> {
     Ok(Ok(match message.optional(tags::TIME_IN_FORCE, |m, tag| m.char(tag))? {
+        None if stop_conditions::has_condition(message) => TimeInForce::GoodTillCancel,
         None | Some('0') => TimeInForce::Day,
         Some('1') => TimeInForce::GoodTillCancel,
         Some('2') => TimeInForce::AtTheOpen,
@@ -207,7 +209,7 @@ pub(super) fn read_amount(
 }
 
 /// Why a numeric field of an order is rejected.
-enum NumberError {
+pub(super) enum NumberError {
     /// The field is not a number.
     Field(FieldError),
     /// The number is not valid for an order.
@@ -221,7 +223,7 @@ impl From<FieldError> for NumberError {
 }
 
 /// A numeric order field, with the rejection reason for each way in which it can be invalid.
-struct NumberField {
+pub(super) struct NumberField {
     tag: u32,
     name: &'static str,
     too_large: RejectReason,
@@ -257,18 +259,19 @@ const PRICE: NumberField = NumberField {
     too_fine: RejectReason::OffTick,
     missing: RejectReason::PriceNotPositive,
 };
-const STOP_PRICE: NumberField = NumberField {
-    tag: tags::STOP_PX,
-    name: "StopPx(99)",
-    too_large: RejectReason::StopPriceRefused,
-    too_fine: RejectReason::StopPriceRefused,
-    missing: RejectReason::StopPriceRefused,
-};
+const STOP_PRICE: NumberField = NumberField::of_stop(tags::STOP_PX, "StopPx(99)");
+
+impl NumberField {
+    pub(super) const fn of_stop(tag: u32, name: &'static str) -> Self {
+        let reason = RejectReason::StopPriceRefused;
+        Self { tag, name, too_large: reason, too_fine: reason, missing: reason }
+    }
+}
 
 /// Reads the number fields of an order.
-struct NumberReader<'m> {
-    message: &'m Message<'m>,
-    instrument: &'m Instrument,
+pub(super) struct NumberReader<'m> {
+    pub(super) message: &'m Message<'m>,
+    pub(super) instrument: &'m Instrument,
 }
 
 impl NumberReader<'_> {
@@ -300,7 +303,7 @@ impl NumberReader<'_> {
         }
     }
 
-    fn price(&self, field: &NumberField) -> Result<Price, NumberError> {
+    pub(super) fn price(&self, field: &NumberField) -> Result<Price, NumberError> {
         self.scaled(field, self.instrument.decimals.price).map(Price)
     }
 

@@ -270,6 +270,7 @@ fn check_outcome(event: &Event<'_>, outcome: &Outcome) {
             matches!(outcome, Outcome::Filled { after, trade, .. } if *after == b.order && *trade == { b.trade })
         }
         EventData::Cancelled(b) => matches!(outcome, Outcome::Done { after, .. } if *after == b.order),
+        EventData::Replaced(b) if b.precedes_trigger() => *outcome == Outcome::Nothing,
         EventData::Replaced(b) => matches!(outcome, Outcome::Changed { after, .. } if *after == b.order),
         EventData::Restated(b) => matches!(outcome, Outcome::Changed { after, .. } if *after == b.order),
         EventData::Triggered(b) => matches!(outcome, Outcome::Changed { before, .. } if *before == b.order),

@@ -4,7 +4,7 @@ use super::errors;
 use super::schemas::{date, of, string};
 use crate::api::checkouts::LONGEST_LIST;
 use crate::api::once::RULES;
-use crate::api::requests::{NewCheckout, NewOnboardingLink, NewPayOut, NewRefund, NewReversal};
+use crate::api::requests::{NewCheckout, NewOnboardingLink, NewPayOut, NewRefund, NewRelease, NewReversal};
 use crate::api::responses::{
     Account, Checkout, CheckoutPage, CheckoutStatus, Dispute, OnboardingLink, PayOut, PaymentOrder, Refund,
     Reversal, Statement,
@@ -199,6 +199,14 @@ fn payments() -> Vec<Operation> {
             .example(json!({"refund_id": "r-1", "payment_order_id": "o-1", "amount": "2.50", "currency": "EUR", "refund_status": "REQUESTED", "failure_reason": null}))
             .returns::<Refund>(200, REPEATED)
             .errors(&["unknownPayment", "notPaid", "disputed", "refundExists", "refundTooLarge"]),
+        Operation::new("post", "/v1/payments/{id}/releases", "createRelease", "Release the held money of a payment order")
+            .describe("The id in the path is that of an order that was created with `hold`.")
+            .id("o-1")
+            .idempotent()
+            .body::<NewRelease>(&json!({"release_id": "delivered"}))
+            .returns::<PaymentOrder>(201, "The release is stored.")
+            .returns::<PaymentOrder>(200, REPEATED)
+            .errors(&["unknownPayment", "notHeld", "notPaid", "releaseExists", "releaseTooLarge"]),
         Operation::new("get", "/v1/disputes/{id}", "getDispute", "Get a dispute")
             .describe("The `dispute.*` webhooks carry its id.")
             .path_parameter("id", &string(), "dp_1")

@@ -11,6 +11,7 @@ use utoipa::{OpenApi, ToSchema};
 #[openapi(components(schemas(
     requests::NewCheckout,
     requests::NewRefund,
+    requests::NewRelease,
     requests::NewPayOut,
     requests::NewReversal,
     requests::NewOnboardingLink,

@@ -11,6 +11,11 @@ type Event = (&'static str, fn() -> Value, &'static str);
 const EVENTS: &[Event] = &[
     ("payment_order.succeeded", of::<PaymentOrder>, "The buyer has paid and the seller is credited"),
     ("payment_order.failed", of::<PaymentOrder>, "The order has failed"),
+    (
+        "payment_order.released",
+        of::<PaymentOrder>,
+        "The seller has received money that the shop had asked to hold",
+    ),
     ("refund.done", of::<PaymentOrder>, "The provider has refunded the buyer"),
     ("refund.failed", of::<PaymentOrder>, "A refund has failed, possibly after it was done"),
     ("refund.refused", of::<PaymentOrder>, "The seller lacks the money for a refund"),

@@ -3,8 +3,8 @@
 use crate::account_statement::{self, Line, output::Page};
 use crate::api::values::{AccountName, Amount, Currency, Time};
 use crate::dispute::debt::Debtor;
-use crate::provider;
 use crate::verification::Level;
+use crate::{money, provider};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -31,6 +31,20 @@ pub(crate) struct Account {
     pub(crate) connected_account: Option<ConnectedAccount>,
     /// What the seller owes after disputes and refunds.
     pub(crate) debts: Vec<Debt>,
+    /// The proceeds that are still held, and so are not in the seller's wallet yet.
+    pub(crate) pending: Vec<Pending>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Pending {
+    amount: Amount,
+    currency: Currency,
+}
+
+impl Pending {
+    pub(crate) fn new((currency, amount): (money::Currency, money::Amount)) -> Self {
+        Self { amount: Amount::new(amount, currency), currency: currency.into() }
+    }
 }
 
 #[derive(Serialize, ToSchema)]

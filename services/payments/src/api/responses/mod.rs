@@ -6,7 +6,7 @@ mod pay_outs;
 mod payments;
 
 pub(super) use accounts::ConnectedAccount;
-pub(crate) use accounts::{Account, AccountUpdate, Debt, OnboardingLink, Statement};
+pub(crate) use accounts::{Account, AccountUpdate, Debt, OnboardingLink, Pending, Statement};
 pub(crate) use pay_outs::{PayOut, Reversal};
 pub(crate) use payments::{Checkout, CheckoutPage, CheckoutStatus, Dispute, PaymentOrder, Refund};
 

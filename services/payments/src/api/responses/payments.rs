@@ -70,11 +70,14 @@ pub(crate) struct PaymentOrder {
     commission: Option<Amount>,
     /// The part that is still held back from the seller.
     held_amount: Amount,
-    /// When `held_amount` is released to the seller.
+    /// When `held_amount` is released to the seller. Null if only a request releases it.
     #[schema(required)]
     held_until: Option<Time>,
+    /// The releases of an order that was created with `hold`. Absent for other orders.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    releases: Option<Vec<Release>>,
     currency: Currency,
-    /// `SUCCESS`: the buyer has paid and the seller is credited.
+    /// `SUCCESS`: the buyer has paid and the seller is credited, apart from `held_amount`.
     payment_order_status: OrderStatus,
     /// The machine-readable reason why the order is `FAILED`.
     #[schema(required)]
@@ -90,11 +93,25 @@ pub(crate) struct PaymentOrder {
     refunds: Vec<Refund>,
 }
 
+#[derive(Serialize, ToSchema)]
+struct Release {
+    /// The shop's id, or one that begins with `automatic/` or `staff/`.
+    release_id: String,
+    amount: Amount,
+    /// Whether the seller has the money.
+    is_done: bool,
+}
+
 impl PaymentOrder {
     pub(crate) fn new(checkout: &pay_in::Checkout, order: &pay_in::Order) -> Self {
         let amount = |amount| Amount::new(amount, checkout.currency);
         let failure = checkout.failure.as_ref().filter(|_| order.status == OrderStatus::Failed);
         let refunds = checkout.refunds.iter().filter(|refund| refund.order.as_ref() == Some(&order.id));
+        let release = |release: &pay_in::Release| Release {
+            release_id: release.name.clone(),
+            amount: amount(release.amount),
+            is_done: release.is_done,
+        };
         Self {
             payment_order_id: Id(order.id.clone()),
             checkout_id: Id(checkout.id.clone()),
@@ -103,7 +120,8 @@ impl PaymentOrder {
             amount: amount(order.amount),
             commission: order.commission.as_ref().map(|commission| amount(commission.amount)),
             held_amount: amount(order.held_amount()),
-            held_until: order.held.filter(|_| !order.held_amount().is_zero()).map(|held| held.until.into()),
+            held_until: order.held_until().map(Time::from),
+            releases: order.hold.as_ref().map(|hold| hold.releases.iter().map(release).collect()),
             currency: checkout.currency.into(),
             payment_order_status: order.status,
             failure_code: failure.map(|failure| failure.code),

@@ -288,3 +288,22 @@ fn only_finance_assigns_a_dispute_and_writes_off_a_debt() {
         world.page(&finance, "/statement?account=bob").body.contains("written off by fred: &lt;b&gt;small")
     });
 }
+
+#[test]
+fn finance_releases_held_money_once() {
+    let world = World::start("", "");
+    world.open_account("alice");
+    let order = json!({"payment_order_id": "o-1", "seller_account": "alice", "amount": "100.00", "currency": "EUR", "hold": true});
+    world.buy_orders("c-1", &[order]);
+    let [support, finance] = ["sue", "fred"].map(|name| world.session(name));
+    let shows = |session: &str, words: &str| world.page(session, "/payments/c-1").body.contains(words);
+    wait::until("the money is held", || shows(&finance, "Release to the seller"));
+    assert!(shows(&support, "still held") && !shows(&support, "Release to the seller"));
+    let fields = "order=o-1&release=staff%2F1&amount=40&reason=half+has+arrived";
+    for (session, status) in [(&support, 403), (&finance, 303), (&finance, 303)] {
+        assert_eq!(world.form(session, "/payments/c-1", "/payments/c-1/release", fields).status, status);
+    }
+    wait::until("the release is booked", || shows(&finance, "40.00 EUR from payments-held to alice"));
+    assert!(shows(&finance, "half has arrived"));
+    assert_eq!(world.shop("GET", "/v1/payments/o-1", "", "").json()["held_amount"], "60.00");
+}

@@ -28,6 +28,8 @@ type Replacement = Box<dyn Fn(&str) -> Option<(u16, Value)> + Send>;
 struct Interception {
     replace: Option<Replacement>,
     requests: Vec<String>,
+    /// Whether the wallet executes writes without answering them.
+    loses_answers: bool,
 }
 
 pub(crate) struct Embedded {
@@ -56,7 +58,11 @@ async fn intercept(State(state): State<Arc<Mutex<Interception>>>, request: Reque
     };
     match replaced {
         Some((status, body)) => (StatusCode::from_u16(status).unwrap(), body.to_string()).into_response(),
-        None => next.run(request).await,
+        None => {
+            let response = next.run(request).await;
+            let is_lost = line.starts_with("POST /v1/wallet/") && state.lock().unwrap().loses_answers;
+            if is_lost { StatusCode::GATEWAY_TIMEOUT.into_response() } else { response }
+        }
     }
 }
 
@@ -114,6 +120,22 @@ impl Embedded {
             std::thread::spawn(move || payments::service::run(&settings, &secrets, clock, &own).unwrap());
         self.running = Some((shutdown, thread));
         self.until("the service starts", async || self.probe("/healthz").await.starts_with("ok")).await;
+    }
+
+    /// From now on the wallet's answers to writes are lost, until [`Self::kill_service`].
+    pub(crate) fn lose_answers(&self) {
+        self.interception.lock().unwrap().loses_answers = true;
+    }
+
+    /// Restarts the service once it has tried what is due. After [`Self::lose_answers`], it then knows as little
+    /// as a process that was killed between a transfer and the storing of its result.
+    pub(crate) async fn kill_service(&mut self) {
+        for _ in 0..5 {
+            pause().await;
+        }
+        self.stop_service();
+        self.interception.lock().unwrap().loses_answers = false;
+        self.serve().await;
     }
 
     pub(crate) fn stop_service(&mut self) {

@@ -6,6 +6,7 @@ import { keepDrawn, patch } from '../parts';
 import { admin } from './admin';
 import { assets } from './assets';
 import { approvals, audit } from './audit';
+import { business } from './business';
 import { loadInstruments, market } from './market';
 import { alerts, overview, type Overview } from './overview';
 import { participant, participants } from './participants';
@@ -39,7 +40,7 @@ async function content(state: Overview): Promise<Node[]> {
   if (name === 'audit') return audit(query);
   // The cluster is shown also while the web node cannot answer for the exchange.
   const listed = (await loadInstruments().catch(() => [])).filter(({ delisted }) => !delisted);
-  return overview(state, new Map(listed.map(({ symbol, phase }) => [symbol, phase])));
+  return [...(await business()), ...overview(state, new Map(listed.map(({ symbol, phase }) => [symbol, phase])))];
 }
 
 const draw = keepDrawn(find('#view'), async () => {

@@ -34,6 +34,7 @@ pub(crate) mod requests;
 mod schemas;
 pub(super) mod singles;
 pub(super) mod submit;
+pub(super) mod sums;
 mod writes;
 
 use super::guard::Trader;

@@ -36,26 +36,36 @@ pub(super) async fn read_files<T: Send + 'static>(
 
 /// A point in the past: just after a log position, or at the end of a millisecond.
 #[derive(Clone, Copy, Debug)]
-struct PastPoint {
+pub(super) struct PastPoint {
     seq: Option<Outbound>,
     end: Option<Nanos>,
 }
 
 impl PastPoint {
     /// Reads the parameters `at` and `seq`. `None` means that the client wants the current balances.
-    fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
+    pub(super) fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
         let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
         let seq = requests::position(fields, "seq")?.map(Outbound);
         Ok((end.is_some() || seq.is_some()).then_some(Self { seq, end }))
     }
 
     /// Waits until the state has reached this moment, so that its balances are final.
-    async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
+    pub(super) async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
         match (self.seq, self.end) {
             (Some(_), Some(end)) if app.state().history.time >= end => Ok(()),
             (Some(seq), _) => wait_for_position(app, seq).await,
             (None, end) => wait_for_time(app, trader, "at", end.unwrap_or_default()).await,
         }
+    }
+
+    /// The last position of the log that can count.
+    pub(super) fn position(self, state: &ExchangeState) -> Outbound {
+        self.seq.map_or(state.place.outbound, |seq| seq.min(state.place.outbound))
+    }
+
+    /// Whether a posting comes after this moment, or after its `position`.
+    pub(super) fn precedes(self, posting: &Posting, position: Outbound) -> bool {
+        self.end.is_some_and(|end| { posting.at } >= end) || { posting.event } > position
     }
 
     /// The accounts with their balances as of this moment.
@@ -66,16 +76,15 @@ impl PastPoint {
     ) -> Result<(Vec<WalletAccount>, Outbound), Problem> {
         let (mut past, chains, position) = {
             let state = app.state();
-            let position = self.seq.map_or(state.place.outbound, |seq| seq.min(state.place.outbound));
+            let position = self.position(&state);
             let Some(first) = accounts.first() else { return Ok((Vec::new(), position)) };
             let chains: Vec<_> =
                 accounts.iter().map(|account| state.wallet.accounts.chains(*account)).collect();
             (posting_history(&state, *first)?, chains, position)
         };
-        let end = self.end.unwrap_or(Nanos(u64::MAX));
         let balances = move |chains| {
             past.chains = chains;
-            past.balances(&|_, posting| { posting.at } >= end || { posting.event } > position)
+            past.balances(&|_, posting| self.precedes(posting, position))
         };
         let found: Vec<_> = read_files(|| chains.into_iter().map(balances).collect()).await?;
         let state = app.state();

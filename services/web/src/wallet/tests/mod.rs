@@ -6,6 +6,7 @@ mod damage;
 mod released;
 mod restarts;
 mod retention;
+mod sums;
 
 use super::postings::postings_after;
 use super::*;

@@ -77,6 +77,10 @@ impl Client {
                 add(40, &3);
                 add(99, &price);
             }
+            12 => {
+                add(40, &3);
+                add(if qty.is_multiple_of(2) { 5056 } else { 5057 }, &(1 + qty % 30));
+            }
             _ => {
                 add(40, &if kind == 2 { 4 } else { 2 });
                 add(44, &price);
@@ -97,6 +101,13 @@ impl Client {
             8 | 9 => add(111, &lot),
             10 => add(110, &lot),
             11 => add(110, &qty),
+            13..=16 => {
+                let stop = self.price(symbol);
+                add(5054, &stop);
+                if kind > 14 {
+                    add(5055, &stop);
+                }
+            }
             _ => {}
         }
         if self.random.below(4) == 0 {

@@ -1,0 +1,284 @@
+//! Stop-losses on limit orders, and trailing stops: their checks, and what happens when they trigger
+//! (docs/internals/matching.md, section 6). Since rules version 9.
+
+use crate::accounts::settlement::required_funds;
+use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::{Instrument, MatchingTerms};
+use crate::orders::cl_ord_ids::ClOrdIdState;
+use crate::orders::echoes::EchoId;
+use crate::orders::new_order::Arrival;
+use crate::orders::stop_index::IndexedOrder;
+use crate::orders::{LadderKind, Order, accepts, checks};
+use book::Slot;
+use wire::command::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
+use wire::stops::{StopLoss, Trail, TrailedStop};
+use wire::{Attachments, ClOrdId, Price, Qty};
+
+/// What an order has beyond its terms. At most one of the two is valid.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StopCondition {
+    pub(crate) stop_loss: Option<StopLoss>,
+    pub(crate) trail: Option<Trail>,
+}
+
+impl StopCondition {
+    pub(crate) const NONE: Self = Self { stop_loss: None, trail: None };
+
+    #[inline(always)]
+    pub(crate) fn of(attachments: Attachments<'_>) -> Self {
+        if attachments.is_empty() {
+            return Self::NONE;
+        }
+        Self { stop_loss: attachments.value(), trail: attachments.value() }
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_none(self) -> bool {
+        self.stop_loss.is_none() && self.trail.is_none()
+    }
+
+    /// The price at which a limit order with this condition is valued, and a buy reserves funds.
+    #[inline(always)]
+    pub(crate) fn funding_price(self, side: Side, limit: Price) -> Price {
+        match self.stop_loss {
+            Some(stop_loss) if side == Side::Buy && stop_loss.is_triggered == 0 => {
+                stop_loss.highest_price(limit)
+            }
+            _ => limit,
+        }
+    }
+
+    /// Whether an order with these terms can have this condition.
+    fn is_supported(self, terms: &Terms) -> bool {
+        use TimeInForce::{Day, GoodTillCancel, GoodTillDate};
+        let is_plain = { terms.display } == Qty(0) && { terms.min_qty } == Qty(0);
+        let fits_type = match (self.stop_loss, self.trail) {
+            (Some(stop_loss), None) => terms.order_type == OrderType::Limit && stop_loss.is_triggered == 0,
+            (None, Some(trail)) => terms.order_type == OrderType::Stop && trail.is_valid(),
+            _ => false,
+        };
+        fits_type && is_plain && matches!(terms.time_in_force, Day | GoodTillCancel | GoodTillDate)
+    }
+}
+
+impl Exchange {
+    fn indexed(&self, slot: Slot) -> IndexedOrder {
+        let order = self.orders.record(slot);
+        IndexedOrder { id: order.id(), instrument: order.instrument(), side: order.side(), slot }
+    }
+
+    /// The condition of an open order. It may have triggered already.
+    pub(crate) fn condition_of(&self, slot: Slot) -> StopCondition {
+        StopCondition::of(self.echoes.get(self.orders.record(slot).echo))
+    }
+
+    /// Checks that a request's condition fits its terms. For a trailing stop, also sets the size of a tick and the
+    /// stop price. `best` is the order's best price so far, or `None` for a new order.
+    #[cold]
+    pub(crate) fn complete_condition(
+        &self,
+        mut condition: StopCondition,
+        terms: &mut Terms,
+        best: Option<Price>,
+    ) -> Result<StopCondition, RejectReason> {
+        let table = self.instruments.market_terms(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
+        if !self.rules.has_stop_conditions() || !condition.is_supported(terms) {
+            return Err(RejectReason::UnsupportedOrder);
+        }
+        if let Some(trail) = &mut condition.trail {
+            let last = self.instruments.get(terms.instrument).map_or(Price(0), |instrument| instrument.last);
+            if best.is_none() || { trail.tick } == Price(0) {
+                trail.tick = table.tick_at(last);
+            }
+            let first =
+                trail.first_stop_price(terms.side, best.unwrap_or(last), &table).filter(|_| last != Price(0));
+            terms.stop_price = first.ok_or(RejectReason::StopPriceRefused)?;
+        }
+        Ok(condition)
+    }
+
+    /// The condition that an order has after a replace. A request without one keeps the order's, so that a
+    /// client that knows nothing of it cannot remove the protection. No request can add one.
+    #[cold]
+    pub(crate) fn replaced_condition(
+        &self,
+        slot: Slot,
+        requested: StopCondition,
+        terms: &mut Terms,
+    ) -> Result<StopCondition, RejectReason> {
+        let (own, order) = (self.condition_of(slot), self.indexed(slot));
+        let kinds = |condition: StopCondition| (condition.stop_loss.is_some(), condition.trail.is_some());
+        let is_waiting = self.stop_index.has(order.id);
+        if !requested.is_none() && (!is_waiting || kinds(requested) != kinds(own)) {
+            return Err(RejectReason::OrderMismatch);
+        }
+        if !is_waiting {
+            terms.stop_price = self.orders.order(slot).terms().stop_price;
+            return Ok(own);
+        }
+        let trail = requested.trail.map(|trail| Trail { tick: Price(0), ..trail });
+        let condition = if requested.is_none() { own } else { StopCondition { trail, ..requested } };
+        self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))
+    }
+
+    /// Runs [`checks::check_stop_loss`]. For a replace, `before` holds the terms of the former stop.
+    #[cold]
+    pub(crate) fn check_stop_loss(
+        &self,
+        instrument: &Instrument,
+        stop_loss: StopLoss,
+        terms: &Terms,
+        before: Option<&Terms>,
+    ) -> Result<(), RejectReason> {
+        checks::check_stop_loss(instrument, stop_loss, terms, |stop| self.check_further_terms(stop, before))
+    }
+
+    /// Returns a copy of the attachments `echo` with this condition, and releases `echo`.
+    #[cold]
+    pub(crate) fn echo_with(&mut self, mut echo: EchoId, condition: StopCondition) -> EchoId {
+        if let Some(stop_loss) = condition.stop_loss {
+            echo = self.echoes.replace_value(echo, &stop_loss);
+        }
+        if let Some(trail) = condition.trail {
+            echo = self.echoes.replace_value(echo, &trail);
+        }
+        echo
+    }
+
+    /// Adds an order that has come to rest to the index, if it has a condition that waits.
+    #[inline(never)]
+    pub(crate) fn index_condition(&mut self, slot: Slot) {
+        let (condition, order) = (self.condition_of(slot), self.indexed(slot));
+        if let Some(stop_loss) = condition.stop_loss.filter(|stop_loss| stop_loss.is_triggered == 0) {
+            self.stop_index.add_stop_loss(order, stop_loss.stop_price);
+        } else if let Some(trail) =
+            condition.trail.filter(|_| self.orders.order(slot).ladder == LadderKind::Stop)
+        {
+            self.stop_index.add_trailing(order, trail, self.instruments.existing(order.instrument).last);
+        }
+    }
+
+    /// Adds a trailing stop from a snapshot to the index. Returns `None` if the order is not a trailing stop.
+    pub(crate) fn restore_trailing_stop(&mut self, slot: Slot, best: Price) -> Option<()> {
+        self.stop_index.add_trailing(self.indexed(slot), self.condition_of(slot).trail?, best);
+        Some(())
+    }
+
+    #[inline(never)]
+    pub(crate) fn unindex_condition(&mut self, slot: Slot) {
+        self.stop_index.remove(self.indexed(slot));
+    }
+
+    /// Whether exactly the orders whose conditions wait are in the index.
+    pub(crate) fn is_stop_index_consistent(&self) -> bool {
+        let waiting = self.orders.records().filter(|(slot, record)| {
+            let attachments = self.echoes.get(record.echo);
+            StopLoss::waiting(attachments).is_some()
+                || attachments.value::<Trail>().is_some()
+                    && self.orders.order(*slot).ladder == LadderKind::Stop
+        });
+        let indexed: Vec<bool> = waiting.map(|(_, record)| self.stop_index.has(record.id())).collect();
+        indexed.len() == self.stop_index.len() && !indexed.contains(&false)
+    }
+
+    /// Returns the attachments for a status report of an open order, which give a trailing stop's current stop
+    /// price. The caller must release the returned reference.
+    pub(crate) fn status_echo(&mut self, slot: Slot) -> EchoId {
+        let (order, echo) = (self.indexed(slot), self.orders.record(slot).echo);
+        self.echoes.share(echo);
+        match self.stop_index.trail_of(order) {
+            Some((trail, best)) => {
+                self.echoes.replace_value(echo, &TrailedStop(trail.stop_price(order.side, best)))
+            }
+            None => echo,
+        }
+    }
+
+    /// Prepares a trailing stop for its trigger at `stop_price`. Its protection price moves with the stop price.
+    #[cold]
+    pub(crate) fn fix_trailing_stop(&mut self, order: &mut Order, stop_price: Price) {
+        let protection = self.instruments.existing(order.instrument()).protection(order.side(), stop_price);
+        if order.accepts(protection) {
+            order.limit = protection;
+        }
+        order.echo = self.echoes.replace_value(order.echo, &TrailedStop(stop_price));
+    }
+
+    /// Executes what remains of an order whose stop-loss was reached. The order is on no ladder.
+    #[cold]
+    pub(crate) fn trigger_stop_loss(
+        &mut self,
+        mut order: Order,
+        stop_loss: StopLoss,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) {
+        let stop = Terms { qty: order.leaves(), ..stop_loss.as_stop(order.terms()) };
+        self.report_crossed(&stop, |_| order.participant, context);
+        let is_at_market = checks::is_unpriced(&stop);
+        let price = if is_at_market { self.price_at_market(&order, &stop, market) } else { Some(stop.price) };
+
+        let (cl_ord_id, no_id, reserved) = (order.view.cl_ord_id, ClOrdId::default(), [0; 4]);
+        let view = OrderView { cl_ord_id: no_id, ..order.view };
+        self.report_order(
+            context,
+            order.addressee(),
+            &Replaced { order: view, orig_cl_ord_id: cl_ord_id, reserved },
+        );
+        order.limit = price.unwrap_or(order.limit);
+        (order.view.terms.price, order.view.terms.post_only) = (order.limit, PostOnly::No);
+        let limit = order.limit;
+        self.accounts.fund_at(&mut order, limit, market);
+        order.echo = self.echoes.replace_value(order.echo, &StopLoss { is_triggered: 1, ..stop_loss });
+        let triggered = Replaced { order: order.view, orig_cl_ord_id: no_id, reserved };
+        self.report_change(context, order.addressee(), order.subject(), &triggered);
+
+        let is_continuous =
+            |exchange: &mut Self| exchange.instruments.existing(market.id).market.phase == Phase::Continuous;
+        if price.is_none() {
+            self.cancel_incoming(&mut order, market, CancelReason::NoLiquidity, context);
+        } else if is_continuous(self) {
+            self.match_incoming(&mut order, market, Arrival::Replaced, context);
+            if let ClOrdIdState::Open(slot) = self.cl_ord_ids.get(order.cl_ord_id_ref).state
+                && is_at_market
+                && is_continuous(self)
+            {
+                self.cancel_resting(slot, CancelReason::NoLiquidity, no_id, context);
+            }
+        } else {
+            self.rest_order(&order, market);
+        }
+    }
+
+    /// The limit with which an order executes at the market: the worst price level that it needs, as far as its
+    /// protection price allows and its account can pay. `None` if there is no such level.
+    fn price_at_market(&self, order: &Order, stop: &Terms, market: &MatchingTerms) -> Option<Price> {
+        let (side, protection) = (order.side(), checks::worst_price(self.instruments.get(market.id)?, stop));
+        let can_pay = |price| {
+            let funds = |price| required_funds(market, order.fees, price, order.leaves());
+            side == Side::Sell
+                || !market.is_funded()
+                || funds(price) - funds(order.funded_at) <= self.available(order.view.account, market).max(0)
+        };
+        let avoids_own = self.self_trade_of(order.participant, stop.self_trade) != SelfTrade::Allow;
+        let (mut found, mut unfilled) = (None, order.leaves().0);
+        for level in self.orders.levels(market.book(side.opposite())) {
+            let price = market.price(level.key());
+            if unfilled == 0 || !accepts(side, protection, price) || !can_pay(price) {
+                break;
+            }
+            found = Some(price);
+            for slot in self.orders.queue(level) {
+                let is_own = avoids_own && self.orders.tag(slot) == order.participant.0;
+                if !is_own && !self.pending_cancels.has(slot) {
+                    unfilled = unfilled.saturating_sub(self.orders.leaves(slot).0);
+                }
+                if unfilled == 0 {
+                    break;
+                }
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,53 @@
+//! The endpoint that releases held money. It only validates and stores the release; the executor moves the money.
+
+use super::Api;
+use super::checkouts::{find_by_order, unknown};
+use super::once::Request;
+use super::problem::Problem;
+use super::requests::{self, NewRelease, payable};
+use super::responses::{PaymentOrder, json};
+use super::values::Id;
+use crate::database::{Connection, checkouts};
+use crate::pay_in::ReleaseError;
+use axum::Router;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::response::Response;
+use axum::routing::post;
+
+pub(super) fn routes() -> Router<Api> {
+    Router::new().route("/v1/payments/{id}/releases", post(create))
+}
+
+/// Requests a release. Idempotent on `release_id`.
+async fn create(
+    State(api): State<Api>,
+    headers: HeaderMap,
+    Path(order): Path<String>,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let (caller, clearing, now) = (api.caller(&headers)?, api.app.clearing(), api.app.now());
+    let NewRelease { release_id: Id(id), amount } = requests::read(&body)?;
+    let request =
+        Request::new(caller.name.clone(), &format!("/v1/payments/{order}/releases"), &headers, &body, now)?;
+    let work = move |connection: &mut Connection| {
+        let before = find_by_order(connection, &caller, &order)?.ok_or_else(|| unknown("payment order"))?;
+        let (mut checkout, currency) = (before.clone(), before.currency);
+        let amount = amount.map(|amount| payable(&amount.0, currency)).transpose()?;
+        let is_new = checkout.request_release(&id, &order, amount, now).map_err(|error| match error {
+            ReleaseError::NotHeld => Problem::rejected("notHeld", "payment_order_id", error.to_string()),
+            ReleaseError::NotPaid => Problem::rejected("notPaid", "payment_order_id", error.to_string()),
+            ReleaseError::NameUsed => Problem::rejected("releaseExists", "release_id", error.to_string()),
+            ReleaseError::TooMuch { left } => Problem::rejected(
+                "releaseTooLarge",
+                "amount",
+                format!("{error}: {} {currency}", left.to_text(currency)),
+            ),
+        })?;
+        checkouts::store(connection, &before, &checkout, &clearing, now)?;
+        let shown = checkout.order(&order).map(|order| PaymentOrder::new(&checkout, order));
+        Ok((if is_new { 201 } else { 200 }, json(shown).to_string()))
+    };
+    api.answer(request, work).await
+}

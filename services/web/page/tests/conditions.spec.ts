@@ -1,0 +1,47 @@
+// A stop-loss and a trailing stop, from the ticket to their end.
+
+import { call, checkLook, expect, openMarket, test } from './exchange';
+
+test('both kinds of order are placed, changed, triggered and cancelled', async ({ page, exchange }) => {
+  const { api } = exchange.nodes[0];
+  const [own, buyer, seller] = (await openMarket(exchange, ['own', 'buyer', 'seller'])) as [string, string, string];
+  const place = (token: string, side: string, price: string, quantity = '0.001') => call(`${api}/v1/order`, token, { symbol: 'BTC-USD', side, price, quantity });
+  const trade = (price: string) => place(buyer, 'buy', price).then(() => place(seller, 'sell', price));
+  const [ticket, rows] = [page.locator('#ticket'), page.locator('#mine li')];
+  const [both, trailing] = [rows.filter({ hasText: 'stop-loss' }), rows.filter({ hasText: 'trailing' })];
+  const enter = async (type: string, fields: Record<string, string>, answer: string) => {
+    await page.getByRole('radio', { name: type, exact: true }).check();
+    for (const [label, value] of Object.entries({ Quantity: '0.1', ...fields })) await ticket.getByLabel(label, { exact: true }).fill(value);
+    await page.locator('#place').click();
+    await expect(page.locator('#answer')).toHaveText(answer);
+  };
+  const protect = async () => {
+    await enter('Limit', { Price: '1200', 'Stop-loss at': '900' }, 'It rests in the book, with a stop-loss at 900.00.');
+    await checkLook(page, 'stop-loss');
+    await enter('Stop', { 'Or trail by basis points': '2000' }, 'It waits for its stop price of 800.00.');
+  };
+
+  await trade('1000');
+  await page.goto(`${api}/#token=${own}`);
+  await page.getByRole('radio', { name: 'Sell', exact: true }).check();
+  await protect();
+  for (const order of [both, trailing]) await order.getByRole('button', { name: /^Cancel/ }).click();
+  await expect(rows).toHaveCount(0);
+
+  await protect();
+  for (const [order, label, value] of [[both, 'Stop-loss at', '950'], [trailing, 'Trail by basis points', '1000']] as const) {
+    await order.getByRole('button', { name: /^Change/ }).click();
+    await page.getByRole('dialog').getByLabel(label).fill(value);
+    await page.locator('#change-submit').click();
+  }
+  await expect(both).toContainText('stop 950.00');
+  await expect(trailing).toContainText('stop 900.00');
+  await trade('1100');
+  await expect(trailing).toContainText('stop 990.00');
+
+  await place(buyer, 'buy', '940', '0.2');
+  await trade('950');
+  await expect(rows).toHaveCount(0);
+  await page.getByRole('button', { name: 'History' }).click();
+  await expect(rows.filter({ hasText: /940\.00.*filled/ })).toHaveText([/trailing 1000 bp/, /stop-loss triggered/]);
+});

@@ -1,0 +1,154 @@
+//! Sums the balances of the accounts whose names have a prefix.
+
+use super::answers::{amount_of, code};
+use super::owner_of;
+use super::position::{Freshness, with_position};
+use super::reads::{PastPoint, read_files};
+use crate::api::fields::{Fields, Time};
+use crate::api::guard::Trader;
+use crate::api::problem::Problem;
+use crate::api::reads::charge_search;
+use crate::api::{errors, json};
+use crate::app::App;
+use crate::history::LogKey;
+use crate::state::ExchangeState;
+use crate::wallet::{AccountPast, Change, scan};
+use axum::extract::{RawQuery, State};
+use axum::response::Response;
+use exchange_control::trial_balance::Sums;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::{CurrencyId, Money, Outbound, ParticipantId};
+
+/// The number of accounts whose past is read at a time.
+const PAST_SLICE: usize = 256;
+/// The read rate limit counts this many scanned accounts as one record.
+const ACCOUNTS_PER_RECORD: usize = 8;
+
+type ByCurrency = BTreeMap<CurrencyId, Sums>;
+
+/// Summed balances.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct WalletSums {
+    /// One for each currency that any of the accounts holds.
+    sums: Vec<WalletSum>,
+}
+
+/// The sum in one currency.
+#[derive(Serialize, ToSchema)]
+struct WalletSum {
+    /// The currency.
+    currency: String,
+    /// The available and the reserved money together.
+    #[schema(format = "decimal")]
+    balance: String,
+    /// The number of accounts whose balance is not zero.
+    accounts: i64,
+}
+
+/// Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's.
+#[utoipa::path(
+    get, path = "/v1/wallet/sums", tag = "wallet", operation_id = "getWalletSums",
+    params(
+        ("prefix" = Option<String>, Query, description = "only the accounts whose name has this prefix"),
+        ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
+        ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        Freshness,
+    ),
+    responses(
+        (status = 200, description = "the sums", body = WalletSums, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
+        (status = 422, description = "the time is invalid"),
+        errors::PositionNotReached,
+    ),
+)]
+pub(in crate::api) async fn sums(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let prefix = fields.text("prefix")?.unwrap_or_default().to_string();
+    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
+    fields.finish()?;
+    freshness.wait(&app, trader).await?;
+    let owner = {
+        let state = app.state();
+        Some(owner_of(&state, trader)).filter(|owner| !state.wallet.custodians.contains(owner))
+    };
+    let (sums, position) = match moment {
+        Some(moment) => in_the_past(&app, trader, owner, &prefix, moment).await?,
+        None => at_present(Arc::clone(&app), trader, owner, prefix).await?,
+    };
+    let state = app.state();
+    let sum = |(currency, sums): (CurrencyId, Sums)| WalletSum {
+        currency: code(&state, currency),
+        balance: amount_of(&state, currency, Money(sums.balance())),
+        accounts: sums.accounts,
+    };
+    let sums = sums.into_iter().filter(|(_, sums)| sums.accounts > 0).map(sum).collect();
+    Ok(with_position(json(&WalletSums { sums }), position))
+}
+
+async fn at_present(
+    app: Arc<App>,
+    trader: Trader,
+    owner: Option<ParticipantId>,
+    prefix: String,
+) -> Result<(ByCurrency, Outbound), Problem> {
+    let add = move |sums: &mut ByCurrency, state: &ExchangeState, change: Change| {
+        if state.wallet.short_name(change.account).starts_with(&prefix) {
+            sums.entry(change.currency).or_default().change(change.before, change.after);
+        }
+    };
+    read_files(move || {
+        let (sums, position, count) =
+            scan(&app.state, owner, &ByCurrency::new(), add, |sums, state, count| {
+                (sums, state.place.outbound, count)
+            });
+        charge_search(&app, trader, (count / ACCOUNTS_PER_RECORD) as u64);
+        Ok((sums, position))
+    })
+    .await
+}
+
+/// Reads each balance's last posting before the moment. The past does not change, so this needs no scan.
+async fn in_the_past(
+    app: &App,
+    trader: Trader,
+    owner: Option<ParticipantId>,
+    prefix: &str,
+    moment: PastPoint,
+) -> Result<(ByCurrency, Outbound), Problem> {
+    moment.wait(app, trader).await?;
+    let (position, mut sums) = (moment.position(&app.state()), ByCurrency::new());
+    for skipped in (0..).step_by(PAST_SLICE) {
+        let mut by_owner = BTreeMap::<ParticipantId, AccountPast>::new();
+        {
+            let state = app.state();
+            let (accounts, mut slice) = (
+                &state.wallet.accounts,
+                state.wallet.accounts.in_order(owner, skipped).take(PAST_SLICE).peekable(),
+            );
+            if slice.peek().is_none() {
+                break;
+            }
+            for account in slice.filter(|account| state.wallet.short_name(*account).starts_with(prefix)) {
+                let owner = accounts.owner_of(account).unwrap_or_default();
+                let empty =
+                    || AccountPast { log: state.history.log(LogKey::Postings(owner)), chains: Vec::new() };
+                by_owner.entry(owner).or_insert_with(empty).chains.extend(accounts.chains(account));
+            }
+        }
+        let read = move |past: AccountPast| {
+            Ok((past.balances(&|_, posting| moment.precedes(posting, position))?, past.log.records_read()))
+        };
+        let found: Vec<_> = read_files(move || by_owner.into_values().map(read).collect()).await?;
+        charge_search(app, trader, found.iter().map(|(_, records)| records).sum());
+        for posting in found.iter().flat_map(|(postings, _)| postings) {
+            sums.entry(posting.currency).or_default().change(0, posting.total());
+        }
+    }
+    Ok((sums, position))
+}

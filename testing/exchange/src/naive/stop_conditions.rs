@@ -1,0 +1,252 @@
+//! §6, under rules 9: stop-losses on limit orders, and trailing stops. Every trade visits every trailing stop.
+
+use super::Model;
+use super::order::{Ask, LadderKind, Order};
+use super::trading::Span;
+use wire::command::{Checks, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
+use wire::stops::{StopLoss, Trail};
+use wire::{ClOrdId, InstrumentId};
+
+/// What an order waits for beyond its terms.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Condition {
+    None,
+    /// `limit` is 0 to execute at the market.
+    StopLoss {
+        stop: i64,
+        limit: i64,
+    },
+    /// One of the two distances is 0. Once a trade has reached the stop, `best` stays as it is.
+    Trail {
+        distance: i64,
+        basis_points: i64,
+        best: i64,
+        is_reached: bool,
+    },
+    /// It had a condition, which has triggered.
+    Spent,
+}
+
+impl Order {
+    /// The stop price of its condition, as it stands.
+    fn conditional_stop(&self) -> Option<i64> {
+        match self.condition {
+            Condition::None | Condition::Spent => None,
+            Condition::StopLoss { stop, .. } => Some(stop),
+            Condition::Trail { distance, basis_points, best, .. } => {
+                let distance = distance + (best * basis_points + 9_999) / 10_000;
+                Some(if self.ask.side == Side::Buy { best + distance } else { best - distance })
+            }
+        }
+    }
+
+    /// The stop order that its stop-loss amounts to.
+    fn stop_loss_ask(&self) -> Option<Ask> {
+        let Condition::StopLoss { stop, limit } = self.condition else { return None };
+        let kind = if limit == 0 { OrderType::Stop } else { OrderType::StopLimit };
+        Some(Ask { kind, post_only: false, price: limit, stop, ..self.ask })
+    }
+
+    /// The prices that the instrument's grid must divide.
+    pub(super) fn prices(&self) -> [i64; 4] {
+        let stop_loss = self.stop_loss_ask().map_or((0, 0), |ask| (ask.price, ask.stop));
+        [self.ask.price, self.ask.stop, stop_loss.0, stop_loss.1]
+    }
+
+    /// The price at which an order with a limit is valued.
+    pub(super) fn valued_at(&self) -> i64 {
+        match self.stop_loss_ask() {
+            Some(stop) if self.ask.side == Side::Buy => self.limit.max(stop.stop).max(stop.price),
+            _ => self.limit,
+        }
+    }
+}
+
+fn reaches(side: Side, stop: i64, (low, high): (i64, i64)) -> bool {
+    if side == Side::Buy { high >= stop } else { low <= stop }
+}
+
+impl Model {
+    /// The condition that the current command gives an order, and its terms with the first stop price of a trailing
+    /// stop. `old` is the order that is replaced.
+    pub(super) fn requested_condition(
+        &self,
+        mut ask: Ask,
+        old: Option<&Order>,
+    ) -> Result<(Ask, Condition), RejectReason> {
+        let (stop_loss, trail) =
+            (self.attached.get().value::<StopLoss>(), self.attached.get().value::<Trail>());
+        let had = old.map_or(Condition::None, |old| old.condition);
+        let had = if old.is_some_and(|old| old.triggered) && had != Condition::None {
+            Condition::Spent
+        } else {
+            had
+        };
+        match (old, had, stop_loss, trail) {
+            (_, Condition::None, None, None) => return Ok((ask, had)),
+            (Some(old), Condition::Spent, None, None) => return Ok((Ask { stop: old.ask.stop, ..ask }, had)),
+            (None, ..) | (_, Condition::StopLoss { .. }, _, None) | (_, Condition::Trail { .. }, None, _) => {
+            }
+            _ => return Err(RejectReason::OrderMismatch),
+        }
+        let last = self.instruments.get(&ask.instrument.0).ok_or(RejectReason::UnknownInstrument)?.last;
+        let bands = &self.markets[&ask.instrument.0].ticks;
+        let tick_at = |price: i64| {
+            bands.iter().rfind(|band| { band.from }.0 <= price).map_or(1, |band| { band.tick }.0)
+        };
+        let best = if let Condition::Trail { best, .. } = had { best } else { last };
+        let condition = match (stop_loss, trail) {
+            (None, None) => had,
+            (Some(StopLoss { stop_price, limit, is_triggered: 0 }), None) => {
+                Condition::StopLoss { stop: stop_price.0, limit: limit.0 }
+            }
+            (None, Some(Trail { ticks: ticks @ 1.., basis_points: 0, .. })) => Condition::Trail {
+                distance: i64::from(ticks) * tick_at(last),
+                basis_points: 0,
+                best,
+                is_reached: false,
+            },
+            (None, Some(Trail { ticks: 0, basis_points: basis_points @ 1..10_000, .. })) => {
+                Condition::Trail { distance: 0, basis_points: basis_points.into(), best, is_reached: false }
+            }
+            _ => return Err(RejectReason::UnsupportedOrder),
+        };
+        let is_trail = matches!(condition, Condition::Trail { .. });
+        let lasts =
+            matches!(ask.tif, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
+        let kind = if is_trail { OrderType::Stop } else { OrderType::Limit };
+        if self.rules < 9 || ask.kind != kind || !lasts || ask.display != 0 || ask.min != 0 {
+            return Err(RejectReason::UnsupportedOrder);
+        }
+        if let Condition::Trail { distance, basis_points, .. } = condition {
+            let distance = distance + (best * basis_points + 9_999) / 10_000;
+            let exact = if ask.side == Side::Buy { best + distance } else { best - distance };
+            if last == 0 || exact <= 0 || exact > 1 << 40 {
+                return Err(RejectReason::StopPriceRefused);
+            }
+            let below = exact - exact % tick_at(exact);
+            ask.stop = if ask.side == Side::Buy && below < exact { below + tick_at(exact) } else { below };
+        }
+        Ok((ask, condition))
+    }
+
+    /// A stop-loss must be a valid stop order, and the last price must lie between its stop price and the limit.
+    pub(super) fn check_stop_loss(&self, order: &Order, old: Option<&Order>) -> Result<(), RejectReason> {
+        let Some(stop) = order.stop_loss_ask() else { return Ok(()) };
+        self.check_terms(&stop)?;
+        self.check_tick_table(&stop, old.and_then(Order::stop_loss_ask).as_ref())?;
+        self.check_price(&stop)?;
+        let last =
+            Some(self.instruments[&stop.instrument.0].last).filter(|last| *last != 0).unwrap_or(order.limit);
+        let is_between = match stop.side {
+            Side::Buy => order.limit <= last && last < stop.stop,
+            Side::Sell => stop.stop < last && last <= order.limit,
+        };
+        if is_between { Ok(()) } else { Err(RejectReason::StopPriceRefused) }
+    }
+
+    /// Tells the trailing stops of a new last price. It can reach them only if `triggers`.
+    pub(super) fn trail(&mut self, instrument: InstrumentId, price: i64, triggers: bool) {
+        for order in
+            self.orders.iter_mut().filter(|o| o.ask.instrument == instrument && o.ladder == LadderKind::Stop)
+        {
+            let (side, stop) = (order.ask.side, order.conditional_stop());
+            if let Condition::Trail { best, is_reached: is_reached @ false, .. } = &mut order.condition {
+                *is_reached = triggers && stop.is_some_and(|stop| reaches(side, stop, (price, price)));
+                *best = if side == Side::Buy { price.min(*best) } else { price.max(*best) };
+            }
+        }
+    }
+
+    /// The stop price and id of the first stop-loss or trailing stop of a side that the traded prices have reached.
+    pub(super) fn first_reached_condition(
+        &self,
+        instrument: InstrumentId,
+        side: Side,
+        span: (i64, i64),
+    ) -> Option<(i64, u64)> {
+        let own = self
+            .orders
+            .iter()
+            .filter(|o| o.ask.instrument == instrument && o.ask.side == side && !o.triggered);
+        let reached = own.filter_map(|o| match o.condition {
+            Condition::Trail { is_reached: false, .. } => None,
+            _ => Some((o.conditional_stop().filter(|stop| reaches(side, *stop, span))?, o.id)),
+        });
+        reached.min_by_key(|(stop, id)| (if side == Side::Buy { *stop } else { -stop }, *id))
+    }
+
+    /// A triggered trailing stop trades no further from its last stop price than any stop does.
+    pub(super) fn tighten_protection(&self, order: &mut Order) {
+        if let Some(stop) = order.conditional_stop() {
+            let protection = self.worst_price(&Ask { stop, ..order.ask });
+            order.limit = if order.ask.side == Side::Buy {
+                order.limit.min(protection)
+            } else {
+                order.limit.max(protection)
+            };
+        }
+    }
+
+    /// Executes the order at its second price, if it has a stop-loss. It is in no list.
+    pub(super) fn trigger_stop_loss(&mut self, mut order: Order, span: &mut Span) -> bool {
+        let Some(stop) = order.stop_loss_ask() else { return false };
+        self.report_crossed(&Ask { qty: order.leaves(), ..stop }, order.participant);
+        let price = if stop.has_limit() { Some(stop.price) } else { self.worst_needed_price(&order, &stop) };
+        let (no_id, reserved) = (ClOrdId::default(), [0; 4]);
+        let view = OrderView { cl_ord_id: no_id, ..order.view() };
+        self.report(order.session, Replaced { order: view, orig_cl_ord_id: order.cl_ord_id, reserved });
+        order.limit = price.unwrap_or(order.limit);
+        (order.ask.price, order.funded_at, order.ask.post_only) = (order.limit, order.limit, false);
+        order.condition = Condition::Spent;
+        self.report(order.session, Replaced { order: order.view(), orig_cl_ord_id: no_id, reserved });
+        if price.is_none() {
+            self.report_cancelled(&order, CancelReason::NoLiquidity, no_id);
+        } else if self.phase(stop.instrument) == Phase::Continuous {
+            self.match_order(order, false, span);
+            let rests = self.orders.iter().any(|o| o.id == order.id);
+            if rests && !stop.has_limit() && self.phase(stop.instrument) == Phase::Continuous {
+                self.cancel_resting(order.id, CancelReason::NoLiquidity, no_id);
+            }
+        } else {
+            self.join_book(order);
+        }
+        true
+    }
+
+    /// The worst price in the book that the order needs, may trade at, and can pay for.
+    fn worst_needed_price(&self, order: &Order, stop: &Ask) -> Option<i64> {
+        let at_market = Order { limit: self.worst_price(stop), ..*order };
+        let can_pay = |price| {
+            stop.side == Side::Sell
+                || self.checks(stop.instrument) != Checks::Funds
+                || self.required_funds(&Order { funded_at: price, ..*order })
+                    <= self.available(order).max(self.required_funds(order))
+        };
+        let avoids_own = order.participant != 0 && self.self_trade_of(order) != SelfTrade::Allow;
+        let (mut worst, mut offered) = (None, 0);
+        for other in self.book(stop.instrument, stop.side.opposite()) {
+            if offered >= u128::from(order.leaves())
+                || !at_market.accepts(other.limit)
+                || !can_pay(other.limit)
+            {
+                break;
+            }
+            worst = Some(other.limit);
+            if !(avoids_own && other.participant == order.participant)
+                && self.pending_reason(other.id).is_none()
+            {
+                offered += u128::from(other.leaves());
+            }
+        }
+        worst
+    }
+
+    /// Whether an open order has a stop-loss that waits, and whether it is a trailing stop that waits.
+    pub fn conditions_of(&self, session: wire::SessionId, name: ClOrdId) -> (bool, bool) {
+        let order = self.orders.iter().find(|o| (o.session, o.cl_ord_id) == (session, name) && !o.triggered);
+        let condition = order.map_or(Condition::None, |order| order.condition);
+        (matches!(condition, Condition::StopLoss { .. }), matches!(condition, Condition::Trail { .. }))
+    }
+}

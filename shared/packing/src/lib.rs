@@ -43,17 +43,15 @@ pub fn pack(message: &[u8], to: &mut Vec<u8>) {
     let start = to.len();
     if (BITMAP_AT + GROUP_LEN..=MAX_MESSAGE_LEN).contains(&message.len()) {
         let (prelude, body) = message.split_at(PRELUDE_LEN);
-        let groups = body.len().div_ceil(GROUP_LEN);
-        to.resize(start + BITMAP_AT + groups + groups * GROUP_LEN, 0);
-        let (head, rest) = to[start..].split_at_mut(BITMAP_AT);
-        let (bitmap, values) = rest.split_at_mut(groups);
-        let len = BITMAP_AT + groups + zeros::remove(body, bitmap, values);
-        if len < message.len() {
-            head[..PRELUDE_LEN].copy_from_slice(prelude);
-            head[PRELUDE_LEN..].copy_from_slice(&length_field(message.len()));
-            head[LENGTH_AT..][..2].copy_from_slice(&length_field(len));
-            head[VERSION_AT] |= PACKED;
-            return to.truncate(start + len);
+        to.extend_from_slice(prelude);
+        to.extend_from_slice(&length_field(message.len()));
+        zeros::remove(body, to);
+        let packed = &mut to[start..];
+        if packed.len() < message.len() {
+            let len = length_field(packed.len());
+            packed[LENGTH_AT..][..2].copy_from_slice(&len);
+            packed[VERSION_AT] |= PACKED;
+            return;
         }
         to.truncate(start);
     }
@@ -73,8 +71,8 @@ pub fn unpack(stored: &[u8], to: &mut Vec<u8>) -> Result<(), FrameError> {
     let malformed = |declared| FrameError::Length { declared, have: stored.len() };
     let parts = Parts::of(stored).ok_or_else(|| malformed(length_at(stored, LENGTH_AT)))?;
     let start = to.len();
-    to.resize(start + PRELUDE_LEN + parts.bitmap.len() * GROUP_LEN, 0);
-    let values = parts.restore(&mut to[start..]);
+    to.extend_from_slice(&parts.prelude());
+    let values = zeros::restore(parts.bitmap, parts.values, to);
     // Bits after the last byte must be 0, or damage to them would go unnoticed.
     let unused_bits =
         parts.bitmap.last().map_or(0, |last| u32::from(*last) >> ((parts.len - 1) % GROUP_LEN + 1));
@@ -109,7 +107,14 @@ pub fn head(stored: &[u8]) -> [u8; HEAD_LEN] {
     let mut head = [0; HEAD_LEN];
     match Parts::of(stored).filter(|_| is_packed(stored)) {
         Some(parts) => {
-            _ = Parts { bitmap: &parts.bitmap[..parts.bitmap.len().min(GROUPS)], ..parts }.restore(&mut head)
+            head[..PRELUDE_LEN].copy_from_slice(&parts.prelude());
+            let bits =
+                parts.bitmap.iter().take(GROUPS).rev().fold(0_u64, |all, bits| all << 8 | u64::from(*bits));
+            let places = std::iter::successors(Some(bits), |bits| Some(bits & bits.wrapping_sub(1)))
+                .take_while(|bits| *bits != 0);
+            for (bits, value) in places.zip(parts.values) {
+                head[PRELUDE_LEN + bits.trailing_zeros() as usize] = *value;
+            }
         }
         None => match stored.first_chunk() {
             Some(bytes) => head = *bytes,
@@ -138,15 +143,13 @@ impl<'a> Parts<'a> {
         Some(Self { prelude: stored.first_chunk()?, len, bitmap, values })
     }
 
-    /// Writes the prelude and a group of bytes for each byte of the bitmap. Returns how many values the bitmap
-    /// asks for.
+    /// The prelude of the unpacked message.
     #[inline]
-    fn restore(&self, to: &mut [u8]) -> usize {
-        let (prelude, body) = to.split_at_mut(PRELUDE_LEN);
-        prelude.copy_from_slice(self.prelude);
+    fn prelude(&self) -> [u8; PRELUDE_LEN] {
+        let mut prelude = *self.prelude;
         prelude[LENGTH_AT..][..2].copy_from_slice(&length_field(self.len));
         prelude[VERSION_AT] &= !PACKED;
-        zeros::restore(self.bitmap, self.values, body)
+        prelude
     }
 }
 

@@ -334,6 +334,9 @@ impl Network {
             return Ok(SendOutcome::WouldBlock);
         }
         self.tally.sent += 1;
+        if bus::Verdict::default().unpacked(bytes).is_some_and(|unpacked| unpacked != bytes) {
+            crate::trace::count("packed datagram sent");
+        }
         self.fingerprint = XxHash3_64::oneshot_with_seed(self.fingerprint ^ self.now.0, bytes);
         let bytes: Rc<[u8]> = bytes.into();
         if self.recorded_address == Some(to) {

@@ -15,6 +15,10 @@ pub type Counts = BTreeMap<&'static str, u64>;
 /// Events that a long campaign must contain, or it tests less than it seems to. Each has its name, and the
 /// text by which a node's log message is recognised; the simulation counts those without a text itself.
 pub const INTERESTING: &[(&str, &str)] = &[
+    ("packed datagram sent", ""),
+    ("mass cancel sliced", ""),
+    ("stop-loss triggered", ""),
+    ("trailing stop triggered", ""),
     ("epoch granted", ""),
     ("epoch change that voided a tail", ""),
     ("epoch change that adopted a tail", ""),

@@ -185,7 +185,10 @@ fn describe_extra(command: ExtraCommand<'_>, say: &Phrases<'_>) -> Option<String
         }
         ExtraCommand::ResetTime(_) => "take the log's time back to the present".to_owned(),
         ExtraCommand::AuditNote(note) => describe_note(note),
-        ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) | ExtraCommand::RecallIds(_) => {
+        ExtraCommand::LedgerBatch(_)
+        | ExtraCommand::MassQuote(_)
+        | ExtraCommand::RecallIds(_)
+        | ExtraCommand::NextSlice(_) => {
             return None;
         }
         _ => return None,

@@ -106,9 +106,9 @@ impl Echoes {
         let mut all = std::mem::take(&mut self.scratch);
         all.set(self.get(id));
         if all.get().get(T::KIND).is_some() {
-            all.replace(value)
+            all.replace(value);
         } else {
-            all.add(value)
+            all.add(value);
         }
         let copy = self.keep(all.get());
         self.scratch = all;

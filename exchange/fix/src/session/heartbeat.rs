@@ -83,7 +83,7 @@ impl<O: Outbox> Core<O> {
     pub(super) fn request_receipt(&mut self) {
         let seq = self.next_out;
         self.send_admin(msg_type::TEST_REQUEST, |fields| {
-            fields.text(tags::TEST_REQ_ID, format_args!("{RECEIPT_PREFIX}{seq}"))
+            fields.text(tags::TEST_REQ_ID, format_args!("{RECEIPT_PREFIX}{seq}"));
         });
     }
 

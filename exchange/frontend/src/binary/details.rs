@@ -92,7 +92,7 @@ pub(super) fn attach_condition(
             );
         }
         OrderType::Limit if trail == Trail::default() && { stop_loss.stop_price } != Price(0) => {
-            to.add(&stop_loss)
+            to.add(&stop_loss);
         }
         OrderType::Limit => {
             return Err("a Limit order needs a stopLossPrice, and no trailTicks or trailBasisPoints".into());

@@ -56,7 +56,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     }
     match attached.value() {
         Some(wire::stops::Trail { ticks: 0, basis_points, .. }) => {
-            write!(f, "; trails by {basis_points} basis points")?
+            write!(f, "; trails by {basis_points} basis points")?;
         }
         Some(wire::stops::Trail { ticks, .. }) => write!(f, "; trails by {ticks} ticks")?,
         None => {}

@@ -385,7 +385,7 @@ impl Checkout {
                 self.hold_mut(&order).into_iter().for_each(|hold| hold.confirm(release.clone()));
             }
             Input::HoldReleaseRefused { order, name, reason } => {
-                self.handle_hold_rejection(&order, &name, &reason)
+                self.handle_hold_rejection(&order, &name, &reason);
             }
             Input::CreditRefused { order, transaction_id, reason } => {
                 self.handle_credit_rejection(&order, &transaction_id, &reason);

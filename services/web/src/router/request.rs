@@ -148,7 +148,7 @@ fn write_terms(fields: &mut Fields<'_>, folded: &Terms, decimals: Decimals) {
             }
         }
         Some(Condition::Trail(Trail { ticks: 0, basis_points, .. })) => {
-            fields.u64(tags::TRAIL_BASIS_POINTS, basis_points.into())
+            fields.u64(tags::TRAIL_BASIS_POINTS, basis_points.into());
         }
         Some(Condition::Trail(Trail { ticks, .. })) => fields.u64(tags::TRAIL_TICKS, ticks.into()),
         _ => {}

@@ -32,6 +32,16 @@ fn count(counts: &Counts, event: &str) -> u64 {
     counts.get(event).copied().unwrap_or(0)
 }
 
+#[test]
+fn packed_datagrams_slices_and_stop_conditions_occur_under_faults() {
+    let counts = run_all((95_000..95_030).map(Plan::of));
+    for event in
+        ["packed datagram sent", "mass cancel sliced", "stop-loss triggered", "trailing stop triggered"]
+    {
+        assert!(count(&counts, event) > 0, "{event}");
+    }
+}
+
 // -- the trading calendar
 // ------------------------------------------------------------------------------------------
 

@@ -129,7 +129,7 @@ impl Report<'_> {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.cancelled(f, cancelled));
             }
             EventData::Replaced(replaced) if replaced.is_trigger() => {
-                report.triggered(fix, now, &replaced.order)
+                report.triggered(fix, now, &replaced.order);
             }
             EventData::Replaced(replaced) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.replaced(f, replaced));

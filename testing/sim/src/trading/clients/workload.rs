@@ -67,6 +67,19 @@ impl Workload for Clients {
     }
 
     fn record_event(record: &mut Record, event: &Event<'_>) -> Verdict {
+        let attached = event.attachments();
+        match event.data() {
+            _ if attached.value::<wire::attachment::EndOfSlice>().is_some() => {
+                crate::trace::count("mass cancel sliced");
+            }
+            Ok(wire::EventData::Replaced(body)) if body.is_trigger() => {
+                crate::trace::count("stop-loss triggered");
+            }
+            Ok(wire::EventData::Triggered(_)) if attached.value::<wire::stops::Trail>().is_some() => {
+                crate::trace::count("trailing stop triggered");
+            }
+            _ => {}
+        }
         record.handle_event(event)
     }
 

@@ -20,7 +20,7 @@ pub(super) const PAYMENT: &str =
 /// Endpoints that need the payment service, or another cluster.
 const LEFT_OUT: [&str; 3] = ["/v1/funding", "/v1/wallet/links/", "/v1/wallet/sent"];
 
-const READS: [&str; 28] = [
+const READS: [&str; 30] = [
     "account",
     "execution?limit=1000",
     "execution?format=csv",
@@ -48,6 +48,8 @@ const READS: [&str; 28] = [
     "wallet/holds?limit=1000",
     "wallet/postings?limit=1000",
     "wallet/postings?reference=00000000-0000-4000-8000-000000000001",
+    "wallet/sums",
+    "wallet/sums?seq=1",
     "wallet/transfers/hold-0",
 ];
 

@@ -76,7 +76,7 @@ fn main() {
     match std::env::args().find_map(|argument| argument.parse().ok()) {
         Some(stops) => execute(stops),
         None => {
-            [0, STOPS].into_iter().for_each(|stops| println!("{stops} stops: {} instructions", count(stops)))
+            [0, STOPS].into_iter().for_each(|stops| println!("{stops} stops: {} instructions", count(stops)));
         }
     }
 }

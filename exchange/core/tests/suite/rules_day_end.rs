@@ -18,7 +18,7 @@ fn day_orders_expire_and_the_phase_stays() {
         let mut venue = venue_with(|_| {});
         venue.send(&order(ALICE, "day", Side::Buy, 10, 90));
         venue.send(&with_terms(order(ALICE, "lasting", Side::Buy, 10, 90), |terms| {
-            terms.time_in_force = TimeInForce::GoodTillCancel
+            terms.time_in_force = TimeInForce::GoodTillCancel;
         }));
         venue.phase(phase);
         let events = end_day(&mut venue);

@@ -5,6 +5,7 @@ use cluster::{AdminCommand, SignedInstruction};
 use node::Supplement;
 use std::io::Write;
 use wire::customers::Receipt;
+use wire::event::CancelReason;
 use wire::{Command, Event, EventData, Frame, Nanos, Rules};
 
 /// How long to wait for the active rules version, which engines report about twice a second.
@@ -80,7 +81,10 @@ impl ExchangeClient for InstructionClient {
                 |event: &Event<'_>| matches!(event.data(), Ok(EventData::AdministrationRefused(_)));
             let mut events = executed.events.iter().filter_map(|bytes| Event::read_verified(bytes).ok());
             if !events.any(|event| is_result(&event) || is_rejection(&event)) {
-                self.add_later_result(&mut executed, is_result)?;
+                let is_cancellation = |event: &Event<'_>| {
+                    matches!(event.data(), Ok(EventData::Cancelled(body)) if body.reason == CancelReason::Operator)
+                };
+                self.add_later_events(&mut executed, is_cancellation, is_result)?;
             }
         }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)

@@ -201,16 +201,19 @@ impl InstructionClient {
         Ok(ExecutedCommand { frame, events, after })
     }
 
-    /// Waits for the result of a command whose work continues with later commands, and adds it to the command's
-    /// events. The result is the first later event that satisfies `is_result`.
-    pub fn add_later_result(
+    /// Waits for the result of a command whose work continues with later commands. The result is the first later
+    /// event that satisfies `is_result`. It is added to the command's events, after the events before it that
+    /// satisfy `is_progress`.
+    pub fn add_later_events(
         &mut self,
         command: &mut ExecutedCommand,
+        is_progress: impl Fn(&Event<'_>) -> bool,
         is_result: impl Fn(&Event<'_>) -> bool,
     ) -> anyhow::Result<()> {
         let (seq, mut after) = (Frame::read(&command.frame)?.position().seq, command.after);
         let select = |event: &Event<'_>| {
-            if event.cause().seq > seq && is_result(event) { Ordering::Equal } else { Ordering::Less }
+            let is_wanted = event.cause().seq > seq && (is_progress(event) || is_result(event));
+            if is_wanted { Ordering::Equal } else { Ordering::Less }
         };
         loop {
             self.receive(
@@ -218,13 +221,17 @@ impl InstructionClient {
                 &mut |_| {},
             )?;
             let Some((_, upto)) = self.hot().filter(|(_, upto)| *upto > after) else { continue };
-            match self.find_events(after, upto, select).map(|found| found.into_iter().next()) {
-                Some(Some(result)) => break command.events.push(result),
-                Some(None) => after = upto,
-                None => {}
+            for bytes in self.find_events(after, upto, select).inspect(|_| after = upto).unwrap_or_default() {
+                let event = Event::read_verified(&bytes)?;
+                // A logger may send events beyond `upto`. Do not fetch them a second time.
+                after = after.max(event.header().outbound.0);
+                let is_last = is_result(&event);
+                command.events.push(bytes);
+                if is_last {
+                    return Ok(());
+                }
             }
         }
-        Ok(())
     }
 
     /// The hot engine's last executed position and last event number.

@@ -14,7 +14,7 @@ fn a_scan_ends_with_the_balances_of_its_last_moment_although_money_moves_between
     for owner in [None, Some(ParticipantId(1))] {
         let (mut scan, mut found) = (Scan::begin(&changes, owner), BTreeMap::<_, i128>::new());
         let mut visit = |change: Change| {
-            *found.entry((change.account.0, change.currency.0)).or_default() += change.after - change.before
+            *found.entry((change.account.0, change.currency.0)).or_default() += change.after - change.before;
         };
         while !scan.advance(&story.wallet.accounts, 1, &mut visit) {
             story.transfer((FIRST, FIRST + 3), 1, 7, TransferMode::Immediate);

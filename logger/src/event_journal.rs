@@ -174,9 +174,10 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         let work = stream.poll_batches(now, &mut |batch| {
             let mut taken = 0;
             if failed.is_none() {
-                let append =
-                    |bytes| append(journal, Event::read_verified(bytes), status_of).map(|()| taken += 1);
-                failed = batch.iter().try_for_each(append).err();
+                let append = |(bytes, packed)| {
+                    append(journal, Event::read_verified(bytes), packed, status_of).map(|()| taken += 1)
+                };
+                failed = batch.iter().zip(batch.packed()).try_for_each(append).err();
             }
             taken
         })?;
@@ -226,7 +227,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             let Self { journal, source, log_rate_limit, .. } = self;
             let appended = match source.poll() {
                 FetchedEvent::Pending => return Ok(work),
-                FetchedEvent::Event(event) => append(journal, Event::read(event), status_of),
+                FetchedEvent::Event(event) => append(journal, Event::read(event), None, status_of),
                 end => {
                     if let FetchedEvent::Gone(first) = end {
                         tracing::error!(event = %next, %first, "no logger has this event any more, archives included: put the segments back into events/archive of one logger, or set this logger's whole directory aside and start it empty");
@@ -297,6 +298,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
 fn append<L: Log>(
     journal: &mut L,
     event: Result<Event<'_>, FrameError>,
+    packed: Option<&[u8]>,
     status_of: &dyn Fn(Position) -> CauseStatus,
 ) -> Result<(), AppendError> {
     let event = event.map_err(|error| AppendError::Invalid(format!("a message is not an event: {error}")))?;
@@ -310,7 +312,7 @@ fn append<L: Log>(
             )));
         }
     }
-    journal.stage_event(&event).map_err(|error| match error {
+    journal.stage_event(&event, packed).map_err(|error| match error {
         JournalError::NoSpace { .. } => AppendError::DiskFull(error),
         JournalError::Refused { .. } => AppendError::Invalid(error.to_string()),
         other => AppendError::Failed(other),

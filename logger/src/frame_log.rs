@@ -196,7 +196,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                         // expect this frame.
                         acceptor.expect_again(frame.position().seq);
                     }
-                    append_frame(acceptor, log, frame, held_committed, before_first)
+                    append_frame(acceptor, log, frame, None, held_committed, before_first)
                         .map(|()| catch_up.handle_applied(now))
                 }
             };
@@ -258,10 +258,11 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         let received = stream.poll_batches(now, &mut |batch| {
             let mut taken = 0;
             if failed.is_none() {
-                let append = |frame| {
-                    append_frame(acceptor, log, frame, held_committed, before_first).map(|()| taken += 1)
+                let append = |(frame, packed)| {
+                    append_frame(acceptor, log, frame, packed, held_committed, before_first)
+                        .map(|()| taken += 1)
                 };
-                failed = batch.sequenced().try_for_each(append).err();
+                failed = batch.sequenced().zip(batch.packed()).try_for_each(append).err();
             }
             taken
         })?;
@@ -401,6 +402,7 @@ fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
     log: &mut L,
     frame: Result<Frame<'_>, FrameError>,
+    packed: Option<&[u8]>,
     committed: &Position,
     before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
@@ -422,7 +424,7 @@ fn append_frame<L: Log>(
     if log.next() == 1 {
         before_first().map_err(|error| AppendError::Failed(error.into()))?;
     }
-    log.stage_frame(&frame).map_err(|error| match error {
+    log.stage_frame(&frame, packed).map_err(|error| match error {
         JournalError::NoSpace { .. } => {
             acceptor.expect_again(at.seq);
             AppendError::DiskFull(error)

@@ -17,20 +17,19 @@ pub trait Log {
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError>;
 
     /// Appends a frame whose checksum has already been verified. The write may be deferred until
-    /// [`Log::write_staged`].
+    /// [`Log::write_staged`]. `packed` is the form in which it arrived, if it arrived packed.
     ///
     /// # Errors
     /// See [`Log::append`].
-    fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+    fn stage_frame(&mut self, frame: &Frame<'_>, _packed: Option<&[u8]>) -> Result<(), JournalError> {
         self.append(frame.bytes())
     }
 
-    /// Appends an event whose checksum has already been verified. The write may be deferred until
-    /// [`Log::write_staged`].
+    /// Like [`Log::stage_frame`], for an event.
     ///
     /// # Errors
     /// See [`Log::append`].
-    fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+    fn stage_event(&mut self, event: &Event<'_>, _packed: Option<&[u8]>) -> Result<(), JournalError> {
         self.append(event.bytes())
     }
 
@@ -106,12 +105,12 @@ impl Log for Journal {
         Journal::append(self, message)
     }
 
-    fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
-        Journal::stage_frame(self, frame)
+    fn stage_frame(&mut self, frame: &Frame<'_>, packed: Option<&[u8]>) -> Result<(), JournalError> {
+        self.stage_received_frame(frame, packed)
     }
 
-    fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
-        Journal::stage_event(self, event)
+    fn stage_event(&mut self, event: &Event<'_>, packed: Option<&[u8]>) -> Result<(), JournalError> {
+        self.stage_received_event(event, packed)
     }
 
     fn write_staged(&mut self) {

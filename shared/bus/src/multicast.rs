@@ -236,7 +236,9 @@ impl<S: Socket> Publication for MulticastPublication<S> {
     fn set_rules(&mut self, rules: Rules) {
         if self.rules.replace(rules) != Some(rules) {
             self.publisher.set_padding(rules.pads_datagrams());
-            self.publisher.set_packing(rules.packs_messages());
+            // Commands go to one receiver and are stored in another form, so packing them would cost more
+            // than it saves.
+            self.publisher.set_packing(rules.packs_messages() && self.destination.ip().is_multicast());
             self.socket.set_rules(rules);
         }
     }

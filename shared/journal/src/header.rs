@@ -43,12 +43,14 @@ pub(crate) enum Form {
 }
 
 impl Form {
-    /// Appends the record of a message, with its padding.
+    /// Appends the record of a message, with its padding. `packed` is its packed form, if the caller has that.
     #[inline]
-    pub(crate) fn add_record(self, message: &[u8], records: &mut Vec<u8>) {
-        match self {
-            Self::Plain => records.extend_from_slice(message),
-            Self::Packed => packing::pack(message, records),
+    pub(crate) fn add_record(self, message: &[u8], packed: Option<&[u8]>, records: &mut Vec<u8>) {
+        debug_assert!(packed.is_none_or(|it| packing::message_of(it, &mut Vec::new()) == Ok(message)));
+        match (self, packed.filter(|packed| packed.len() < message.len())) {
+            (Self::Plain, _) => records.extend_from_slice(message),
+            (Self::Packed, Some(packed)) => records.extend_from_slice(packed),
+            (Self::Packed, None) => packing::pack(message, records),
         }
         records.resize(crate::segment::padded_len(records.len()), 0);
     }

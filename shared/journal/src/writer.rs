@@ -17,6 +17,7 @@ use crate::segment::{
 };
 use crate::sync::{FullSegment, Shared, Syncer};
 use elsa::sync::FrozenMap;
+use std::collections::VecDeque;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -35,6 +36,9 @@ pub struct Journal {
     segments: Vec<MappedSegment>,
     /// The position of the last record, including staged records.
     last: Position,
+    /// The positions of the latest frames, which end with `last`. A logger looks up the cause of every event,
+    /// and would otherwise read and unpack that frame.
+    recent: VecDeque<Position>,
     /// Buffered records that have not been written yet. They are known to fit in the active segment and are
     /// already in its index.
     staged: Vec<u8>,
@@ -52,6 +56,9 @@ pub struct Journal {
 
 /// The staging buffer is flushed at this size, while its contents are still in the CPU cache.
 const MAX_STAGED_BYTES: usize = 128 << 10;
+
+/// Under full load, events trail their causes by a few thousand frames.
+const MAX_RECENT_POSITIONS: usize = 8_192;
 
 /// A mapped segment.
 #[derive(Debug)]
@@ -115,6 +122,7 @@ impl Journal {
             cluster: options.cluster,
             segments: parts.segments,
             last: parts.last,
+            recent: VecDeque::new(),
             staged: Vec::with_capacity(MAX_STAGED_BYTES + 2 * wire::MAX_MESSAGE_LEN),
             staged_count: 0,
             form,
@@ -141,7 +149,7 @@ impl Journal {
     /// new segment cannot be allocated (retryable), and [`JournalError::Failed`] after a failed sync
     /// (permanent).
     pub fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
-        self.stage(message, check_record(self.stream, self.last, message)).map(|()| self.write_staged())
+        self.stage(message, None, check_record(self.stream, self.last, message)).map(|()| self.write_staged())
     }
 
     /// Buffers an already parsed frame for a batched append, without recomputing its checksum.
@@ -154,11 +162,25 @@ impl Journal {
     /// See [`Journal::append`].
     #[inline]
     pub fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        self.stage_received_frame(frame, None)
+    }
+
+    /// Like [`Journal::stage_frame`]. If the caller has unpacked the frame, `packed` holds the bytes from which
+    /// it did so, and the journal stores those instead of packing it again.
+    ///
+    /// # Errors
+    /// See [`Journal::append`].
+    #[inline]
+    pub fn stage_received_frame(
+        &mut self,
+        frame: &Frame<'_>,
+        packed: Option<&[u8]>,
+    ) -> Result<(), JournalError> {
         let checked = match self.stream {
             Stream::Frames => check_frame(self.last, frame),
             Stream::Events => Err(FrameError::UnknownKind { kind: frame.header().kind }.into()),
         };
-        self.stage(frame.bytes(), checked)
+        self.stage(frame.bytes(), packed, checked)
     }
 
     /// Buffers an already parsed event for a batched append, like [`Journal::stage_frame`].
@@ -167,19 +189,37 @@ impl Journal {
     /// See [`Journal::append`].
     #[inline]
     pub fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        self.stage_received_event(event, None)
+    }
+
+    /// Like [`Journal::stage_received_frame`], for an event.
+    ///
+    /// # Errors
+    /// See [`Journal::append`].
+    #[inline]
+    pub fn stage_received_event(
+        &mut self,
+        event: &Event<'_>,
+        packed: Option<&[u8]>,
+    ) -> Result<(), JournalError> {
         let checked = match self.stream {
             Stream::Events => check_event(self.last, event),
             Stream::Frames => Err(FrameError::UnknownKind { kind: event.header().kind }.into()),
         };
-        self.stage(event.bytes(), checked)
+        self.stage(event.bytes(), packed, checked)
     }
 
     #[inline]
-    fn stage(&mut self, message: &[u8], checked: Result<Position, RecordFault>) -> Result<(), JournalError> {
+    fn stage(
+        &mut self,
+        message: &[u8],
+        packed: Option<&[u8]>,
+        checked: Result<Position, RecordFault>,
+    ) -> Result<(), JournalError> {
         self.shared.healthy()?;
         let position = checked.map_err(|fault| JournalError::Refused { number: self.next(), fault })?;
         let mut at = self.staged.len();
-        self.active().form.add_record(message, &mut self.staged);
+        self.active().form.add_record(message, packed, &mut self.staged);
         if self.active().end + self.staged.len() > self.active().map.bytes().len() {
             self.staged.truncate(at);
             if HEADER_LEN + padded_len(message.len()) > self.active().map.bytes().len() {
@@ -187,13 +227,19 @@ impl Journal {
             }
             self.write_staged();
             self.begin_next_segment()?;
-            self.active().form.add_record(message, &mut self.staged);
+            self.active().form.add_record(message, packed, &mut self.staged);
             at = 0;
         }
         let active = self.segments.last_mut().expect("there is always one");
         active.index.push((active.end + at) as u64);
         if let Some(hasher) = &mut self.hasher {
             hasher.add(message);
+        }
+        if self.stream == Stream::Frames {
+            if self.recent.len() == MAX_RECENT_POSITIONS {
+                self.recent.pop_front();
+            }
+            self.recent.push_back(position);
         }
         (self.last, self.staged_count) = (position, self.staged_count + 1);
         if self.staged.len() >= MAX_STAGED_BYTES {
@@ -304,6 +350,10 @@ impl Journal {
         if number == before.seq.0 {
             return Some(before);
         }
+        let recent = (self.recent.len() as u64).checked_sub(self.next() - number);
+        if let Some(at) = recent.filter(|_| number > before.seq.0) {
+            return Some(self.recent[at as usize]);
+        }
         let record = self.record(number)?;
         Some(match self.stream {
             Stream::Frames => {
@@ -410,6 +460,7 @@ impl Journal {
     fn truncate_to(&mut self, position: Position) -> Result<(), JournalError> {
         let number = position.seq.0;
         self.landmarks.clear();
+        self.recent.clear();
         (self.hasher, self.unpacked) = (None, FrozenMap::new());
         self.release_archived();
         self.shared.begin_truncation(number).map_err(io_at("lower the watermark in", &self.shared.dir))?;

@@ -447,8 +447,7 @@ impl Frontend for ServiceFrontend {
             sessions: self.connections.len(),
             unanswered: self.unanswered.len(),
             last_event: self.last_event,
-            // The events do not say when the log's level is raised, so commands keep the format of level 7. They
-            // are mostly the client's payload, which packing would hardly shorten.
+            // The events do not say when the log's level is raised, so commands keep the format of level 7.
             cluster_rules: Rules(7),
             shed: &self.shed,
         }

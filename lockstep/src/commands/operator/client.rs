@@ -81,9 +81,7 @@ impl ExchangeClient for InstructionClient {
                 |event: &Event<'_>| matches!(event.data(), Ok(EventData::AdministrationRefused(_)));
             let mut events = executed.events.iter().filter_map(|bytes| Event::read_verified(bytes).ok());
             if !events.any(|event| is_result(&event) || is_rejection(&event)) {
-                let is_cancellation = |event: &Event<'_>| {
-                    matches!(event.data(), Ok(EventData::Cancelled(body)) if body.reason == CancelReason::Operator)
-                };
+                let is_cancellation = |event: &Event<'_>| matches!(event.data(), Ok(EventData::Cancelled(body)) if body.reason == CancelReason::Operator);
                 self.add_later_events(&mut executed, is_cancellation, is_result)?;
             }
         }

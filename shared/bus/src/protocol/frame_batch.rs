@@ -25,6 +25,8 @@ pub struct FrameBatch<'a> {
     count: usize,
     head: &'a [u8],
     tail: Blocks<'a>,
+    /// The frames as they arrived, if they arrived packed.
+    packed: Blocks<'a>,
     /// All frames in the source datagram, including any skipped ones, and its cached validation results.
     datagram: Option<(Blocks<'a>, &'a Verdict)>,
 }
@@ -34,14 +36,26 @@ impl<'a> FrameBatch<'a> {
     #[inline]
     #[must_use]
     pub fn single(number: u64, frame: &'a [u8]) -> Self {
-        Self { first: number, count: 1, head: frame, tail: Blocks::NONE, datagram: None }
+        Self {
+            first: number,
+            count: 1,
+            head: frame,
+            tail: Blocks::NONE,
+            packed: Blocks::NONE,
+            datagram: None,
+        }
     }
 
     /// The `count` frames of a datagram.
     pub(crate) fn of(first: u64, count: usize, blocks: Blocks<'a>, verdict: &'a Verdict) -> Self {
         let mut tail = blocks.clone();
         let head = tail.next().unwrap_or_default();
-        Self { first, count, head, tail, datagram: Some((blocks, verdict)) }
+        Self { first, count, head, tail, packed: Blocks::NONE, datagram: Some((blocks, verdict)) }
+    }
+
+    /// Adds the blocks from which the frames were unpacked.
+    pub(crate) fn unpacked_from(self, packed: Blocks<'a>) -> Self {
+        Self { packed, ..self }
     }
 
     /// The number of its first frame.
@@ -63,6 +77,7 @@ impl<'a> FrameBatch<'a> {
         }
         if let Some(before) = count.checked_sub(1) {
             self.head = self.tail.nth(before)?;
+            self.packed.nth(before);
         }
         Some(Self { first: self.first + count as u64, count: self.count - count, ..self })
     }
@@ -72,6 +87,14 @@ impl<'a> FrameBatch<'a> {
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let (mut next, mut tail) = (Some(self.head), self.tail.clone());
         std::iter::from_fn(move || next.take().or_else(|| tail.next()))
+    }
+
+    /// The packed form of each frame, or `None` if it did not arrive packed. The iterator never ends; zip it
+    /// with the frames.
+    #[inline]
+    pub fn packed(&self) -> impl Iterator<Item = Option<&'a [u8]>> + use<'a> {
+        let mut packed = self.packed.clone();
+        std::iter::repeat_with(move || packed.next())
     }
 
     /// Passes the frames to `take` in order, until it refuses one. Returns how many it accepted.

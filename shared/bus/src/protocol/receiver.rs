@@ -5,7 +5,7 @@
 
 use crate::frame_batch::{FrameBatch, TakeBatch, singly};
 use crate::gap::{Delivery, GapConfig, GapRepair, GapStats};
-use crate::mold::{self, HEADER_LEN, MAX_COUNT, Packet, PacketKind, RequestPacket};
+use crate::mold::{self, Blocks, HEADER_LEN, MAX_COUNT, Packet, PacketKind, RequestPacket};
 use crate::session::{SESSION_LEN, Session};
 use crate::verdict::Verdict;
 use wire::Nanos;
@@ -114,7 +114,7 @@ impl Receiver {
             }
             _ => {}
         }
-        let is_packed = mold::packed_blocks(bytes).is_some();
+        let packed = mold::packed_blocks(bytes).map(Blocks::of);
         // A packet that cannot be unpacked is rejected below, like one without a header.
         let bytes = verdict.unpacked(bytes).unwrap_or_default();
         let is_damaged = self.is_damaged;
@@ -131,7 +131,7 @@ impl Receiver {
             self.stats.malformed += 1;
             return DatagramKind::Malformed;
         };
-        self.has_received_packed |= is_packed;
+        self.has_received_packed |= packed.is_some();
         let count = match packet.kind() {
             PacketKind::Blocks(count) => u64::from(count),
             PacketKind::Fragment => 1,
@@ -147,7 +147,7 @@ impl Receiver {
                     }
                     None => {
                         let batch = FrameBatch::of(packet.first(), count as usize, packet.blocks(), verdict);
-                        self.gap.handle_batch(now, batch, take);
+                        self.gap.handle_batch(now, batch.unpacked_from(packed.unwrap_or(Blocks::NONE)), take);
                     }
                 }
                 DatagramKind::Frames
@@ -303,6 +303,28 @@ mod tests {
         assert_eq!((delivered.as_slice(), r.stats().malformed), (&[][..], 1));
         let (request, _) = r.poll_request(Nanos::SECOND).unwrap();
         assert_eq!(RequestPacket::parse(&request).unwrap().first, 1);
+    }
+
+    #[test]
+    fn each_frame_comes_with_its_own_packed_form_after_duplicates_are_skipped() {
+        let mut bytes = [&header(&session(1).to_bytes(), 1, 4)[..], &mold::PACKED_MARK].concat();
+        let mut sent = Vec::new();
+        for number in 1..=4 {
+            let (mut frame, mut packed) = (vec![0; 64], Vec::new());
+            (frame[4], frame[40]) = (64, number);
+            packing::pack(&frame, &mut packed);
+            bytes.extend([0, packed.len() as u8].iter().chain(&packed));
+            sent.push((frame, Some(packed)));
+        }
+        for first in 1..=4 {
+            let (mut r, mut received) = (Receiver::new(session(1), first, GapConfig::default()), Vec::new());
+            r.handle_shared(Nanos(0), &bytes, &Verdict::default(), &mut |batch| {
+                let both = batch.iter().zip(batch.packed());
+                received.extend(both.map(|(frame, packed)| (frame.to_vec(), packed.map(<[u8]>::to_vec))));
+                batch.iter().count()
+            });
+            assert_eq!(received, sent[first as usize - 1..]);
+        }
     }
 
     proptest::proptest! {

@@ -46,7 +46,7 @@ pub fn plan(
         None => lost_form(dir, options, first, &found, &records)?,
     };
     let mut image = vec![0; HEADER_LEN];
-    records.iter().for_each(|message| form.add_record(message, &mut image));
+    records.iter().for_each(|message| form.add_record(message, None, &mut image));
     // In the last segment, the image ends with an intact record, and more may follow on the disk. If the image
     // had that record at another offset, the repair would cut them off. That can happen only with packing: the
     // form may be unknown, and another logger's copy of an event may be packed to another length.

@@ -38,6 +38,24 @@ fn packing_starts_with_the_next_segment_and_goes_on_after_a_restart() {
 }
 
 #[test]
+fn old_and_recent_positions_are_right_also_after_a_truncation() {
+    let (dir, messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(9_000));
+    let options = journal::Options { segment_len: 256 << 10, ..options(Stream::Frames) };
+    let (mut journal, _) = try_open(dir.path(), options).unwrap();
+    journal.start_packing();
+    let position = |number: u64| Frame::read(&messages[number as usize - 1]).unwrap().position();
+    let check = |journal: &Journal, count: u64| {
+        assert!((1..=count).all(|number| journal.position_of(number) == Some(position(number))));
+        assert_eq!(journal.position_of(count + 1), None);
+    };
+    append_all(&mut journal, &messages);
+    check(&journal, 9_000);
+    journal.truncate_after(8_500).unwrap();
+    append_all(&mut journal, &messages[8_500..8_600]);
+    check(&journal, 8_600);
+}
+
+#[test]
 fn every_reader_starts_at_any_number() {
     let (dir, messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(RECORDS));
     let journal = mixed(dir.path(), Stream::Frames, &messages);

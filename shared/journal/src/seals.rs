@@ -375,6 +375,12 @@ mod tests {
     }
 
     #[test]
+    fn hashing_avoids_the_instructions_that_lower_the_clock() {
+        const AVX2_LANES: usize = 8;
+        assert!(blake3::platform::Platform::detect().simd_degree() <= AVX2_LANES, "see blake3 in Cargo.toml");
+    }
+
+    #[test]
     fn a_file_is_read_up_to_its_first_invalid_seal_and_appended_after_the_valid_ones() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()).unwrap(), Seals::default());

@@ -34,12 +34,17 @@ fn count(counts: &Counts, event: &str) -> u64 {
 
 #[test]
 fn packed_datagrams_slices_and_stop_conditions_occur_under_faults() {
-    let counts = run_all((95_000..95_030).map(Plan::of));
-    for event in
-        ["packed datagram sent", "mass cancel sliced", "stop-loss triggered", "trailing stop triggered"]
-    {
-        assert!(count(&counts, event) > 0, "{event}");
+    let mut missing =
+        vec!["packed datagram sent", "mass cancel sliced", "stop-loss triggered", "trailing stop triggered"];
+    // Only about one seed in thirty slices a mass cancel, and any change of the protocol changes which.
+    for seed in 95_000..95_400 {
+        let counts = run_all(std::iter::once(Plan::of(seed)));
+        missing.retain(|event| count(&counts, event) == 0);
+        if missing.is_empty() {
+            return;
+        }
     }
+    panic!("no seed had {missing:?}");
 }
 
 // -- the trading calendar

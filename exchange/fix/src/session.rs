@@ -248,6 +248,11 @@ impl<O: Outbox> Session<O> {
         usize::try_from(self.core.next_out.saturating_sub(next)).unwrap_or(usize::MAX)
     }
 
+    /// The length of the written messages that [`Self::poll_output`] has not returned yet.
+    pub fn pending_output_len(&self) -> usize {
+        self.core.out.len()
+    }
+
     /// For an acceptor: sets whether a Logon with the wrong CompID, version or SendingTime gets a Logout that
     /// explains the problem. Enable this for authenticated peers. By default, the peer is disconnected
     /// silently.

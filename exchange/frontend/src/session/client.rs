@@ -15,6 +15,10 @@ use sbe::session::RejectCode;
 use std::fmt;
 use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq, Rules};
 
+/// How many bytes of FIX reports are written in one duty cycle. One command can make thousands of reports, and a
+/// full socket shows only once they are transmitted.
+const MAX_PENDING_OUTPUT: usize = 1 << 20;
+
 /// Why a valid request is not sent to the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
@@ -202,7 +206,9 @@ impl ClientSession {
     /// Whether new reports stay in the log for now, because a FIX client has yet to read earlier messages. A
     /// FIX message is stamped when it is written, and engines discard one that has waited too long.
     fn holds_reports_back(&self) -> bool {
-        self.fix.has_backlog() || self.core.is_send_blocked() && !self.is_binary()
+        let is_full =
+            self.core.is_send_blocked() || self.fix.session.pending_output_len() >= MAX_PENDING_OUTPUT;
+        self.fix.has_backlog() || is_full && !self.is_binary()
     }
 
     /// When a FIX client that reads nothing more is logged out. Its reports are held back, so it would never

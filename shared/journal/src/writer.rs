@@ -36,8 +36,8 @@ pub struct Journal {
     segments: Vec<MappedSegment>,
     /// The position of the last record, including staged records.
     last: Position,
-    /// The positions of the latest frames, which end with `last`. A logger looks up the cause of every event,
-    /// and would otherwise read and unpack that frame.
+    /// A cache of the newest frames' positions, oldest first. Before a logger stores an event, it checks the
+    /// position of the command that produced it. The cache saves reading and unpacking that command.
     recent: VecDeque<Position>,
     /// Buffered records that have not been written yet. They are known to fit in the active segment and are
     /// already in its index.
@@ -57,7 +57,7 @@ pub struct Journal {
 /// The staging buffer is flushed at this size, while its contents are still in the CPU cache.
 const MAX_STAGED_BYTES: usize = 128 << 10;
 
-/// Under full load, events trail their causes by a few thousand frames.
+/// How many frame positions are cached. Older ones are read from the segment, which is only slower.
 const MAX_RECENT_POSITIONS: usize = 8_192;
 
 /// A mapped segment.

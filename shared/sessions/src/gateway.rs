@@ -447,7 +447,8 @@ impl Frontend for ServiceFrontend {
             sessions: self.connections.len(),
             unanswered: self.unanswered.len(),
             last_event: self.last_event,
-            // The events do not say when the log's level is raised, so commands keep the format of level 7.
+            // A service's gateway cannot tell when newer rules are activated, so it always sends commands in the
+            // format of rules 7.
             cluster_rules: Rules(7),
             shed: &self.shed,
         }

@@ -15,8 +15,9 @@ use sbe::session::RejectCode;
 use std::fmt;
 use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq, Rules};
 
-/// How many bytes of FIX reports are written in one duty cycle. One command can make thousands of reports, and a
-/// full socket shows only once they are transmitted.
+/// The most bytes of FIX reports to queue for a client before writing to its socket. Without this limit, the
+/// thousands of fills of one order would all get their SendingTime before the socket is found to be full. Further
+/// reports are not lost: they are fetched from the log as the client reads.
 const MAX_PENDING_OUTPUT: usize = 1 << 20;
 
 /// Why a valid request is not sent to the exchange.

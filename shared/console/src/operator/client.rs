@@ -201,9 +201,9 @@ impl InstructionClient {
         Ok(ExecutedCommand { frame, events, after })
     }
 
-    /// Waits for the result of a command whose work continues with later commands. The result is the first later
-    /// event that satisfies `is_result`. It is added to the command's events, after the events before it that
-    /// satisfy `is_progress`.
+    /// Collects the remaining events of a command that the engine executes in slices, such as a large mass cancel.
+    /// Adds the events that satisfy `is_progress` to `command`, and ends with the first that satisfies
+    /// `is_result`.
     pub fn add_later_events(
         &mut self,
         command: &mut ExecutedCommand,
@@ -221,7 +221,10 @@ impl InstructionClient {
                 &mut |_| {},
             )?;
             let Some((_, upto)) = self.hot().filter(|(_, upto)| *upto > after) else { continue };
-            for bytes in self.find_events(after, upto, select).inspect(|_| after = upto).unwrap_or_default() {
+            // If no logger has these events yet, ask for the same range again.
+            let Some(found) = self.find_events(after, upto, select) else { continue };
+            after = upto;
+            for bytes in found {
                 let event = Event::read_verified(&bytes)?;
                 // A logger may send events beyond `upto`. Do not fetch them a second time.
                 after = after.max(event.header().outbound.0);

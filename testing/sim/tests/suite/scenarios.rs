@@ -36,7 +36,8 @@ fn count(counts: &Counts, event: &str) -> u64 {
 fn packed_datagrams_slices_and_stop_conditions_occur_under_faults() {
     let mut missing =
         vec!["packed datagram sent", "mass cancel sliced", "stop-loss triggered", "trailing stop triggered"];
-    // Only about one seed in thirty slices a mass cancel, and any change of the protocol changes which.
+    // Only about one seed in thirty has a mass cancel large enough to be reported in slices. Which seeds those
+    // are changes with the protocol, so search instead of naming one.
     for seed in 95_000..95_400 {
         let counts = run_all(std::iter::once(Plan::of(seed)));
         missing.retain(|event| count(&counts, event) == 0);

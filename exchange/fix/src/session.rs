@@ -123,6 +123,7 @@ impl<O: Outbox> Session<O> {
                 last_received_at: Nanos(0),
                 test_request_sent_at: None,
                 read_below: 0,
+                confirm_below: 0,
                 gap: Gap::default(),
                 outbox,
                 takeover_next_in: 0,
@@ -194,6 +195,7 @@ impl<O: Outbox> Session<O> {
         self.core.takeover_next_in = next_in;
         self.core.outbox.clear();
         self.core.read_below = 0;
+        self.core.confirm_below = 0;
         self.core.first_own_seq = next_out;
     }
 
@@ -422,6 +424,18 @@ impl<O: Outbox> Session<O> {
         }
     }
 
+    /// Asks for a receipt for all messages so far if the peer logs out without having given one. The reply to
+    /// its Logout then waits for that receipt, for at most a second.
+    #[inline]
+    pub fn confirm_before_logout(&mut self) {
+        self.core.confirm_below = self.core.next_out;
+    }
+
+    /// Whether the peer has sent a Logout whose reply is waiting for a receipt.
+    pub fn is_peer_logging_out(&self) -> bool {
+        matches!(self.core.state, State::LogoutReceived { .. })
+    }
+
     /// The peer is known to have read our messages with a MsgSeqNum(34) below this one.
     pub fn read_below(&self) -> u64 {
         self.core.read_below
@@ -576,7 +590,8 @@ impl<O: Outbox> Session<O> {
                 State::AwaitingLogon { .. }
                 | State::LogonSent { .. }
                 | State::Active
-                | State::LogoutSent { .. } => {}
+                | State::LogoutSent { .. }
+                | State::LogoutReceived { .. } => {}
             }
             let outcome = if let Some(bytes) = self.core.take_queued() {
                 self.receive_buffer.replay(bytes);

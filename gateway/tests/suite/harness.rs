@@ -239,6 +239,7 @@ impl Harness {
         let ids: Vec<_> = (0..config.gateways).map(|n| NodeId(10 + n as u16)).collect();
         let fix = |n: usize| Config {
             version: config.version,
+            max_inbox: 16 << 20,
             ..Config::initiator(&format!("CLIENT{}", n + 1), "EXCHANGE")
         };
         let client = |n: usize| Client {

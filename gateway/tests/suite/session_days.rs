@@ -8,7 +8,7 @@ use crate::poss_dup::end_day;
 use calendar::{ResetPolicy, SessionSchedule};
 use gateway::ConnectionId;
 use wire::SessionId;
-use wire::command::ResetSession;
+use wire::command::{LogoutReason, ResetSession};
 
 /// Two gateways, and clients whose numbers begin at 1 with the trading day.
 pub(crate) fn with_daily_reset() -> Harness {
@@ -178,4 +178,41 @@ fn reports_that_were_written_but_not_read_are_repeated_after_the_daily_reset() {
             "only the unconfirmed ones"
         );
     }
+}
+
+#[test]
+fn a_client_that_logs_out_gets_only_unread_reports_again_after_the_daily_reset() {
+    // Each case is whether the client reads on after its Logout, and whether it keeps the connection open.
+    for (reads, waits) in [(true, true), (false, true), (false, false)] {
+        let mut harness = with_daily_reset();
+        harness.log_on([0]);
+        harness.order(0, "yesterday", 1, 1, "1.00");
+        harness.settle();
+        if !reads {
+            harness.stop_reading(0);
+        }
+        harness.log_out(0);
+        harness.settle();
+        assert_eq!(harness.is_connected(0), !reads, "the Logout is answered as soon as the receipt is there");
+        if !waits {
+            harness.disconnect(0);
+        }
+        harness.run_seconds(2);
+        assert!(!harness.is_connected(0));
+        assert_eq!(logout_reasons(&harness), [LogoutReason::Requested]);
+        end_day(&mut harness);
+        harness.begin_client_day(0);
+        harness.connect(0, 1);
+        harness.run_seconds(1);
+        let written = harness.messages_on(harness.connection_of(0));
+        assert_eq!(written.iter().any(|message| message.has("150=0|11=yesterday|97=Y")), !reads);
+    }
+}
+
+fn logout_reasons(harness: &Harness) -> Vec<LogoutReason> {
+    let reason = |event: wire::Event<'_>| match event.data().unwrap() {
+        wire::EventData::SessionClosed(closed) => Some(closed.reason),
+        _ => None,
+    };
+    harness.events().filter_map(reason).collect()
 }

@@ -43,6 +43,28 @@ fn with_missed_fills() -> Harness {
 }
 
 #[test]
+fn the_fills_of_one_large_order_are_not_all_stamped_at_once() {
+    const FILLS: usize = 12_000;
+    let mut harness = Harness::new();
+    harness.log_on([0, 1]);
+    harness.send(0, "D", &format!("11=b|55=ABC|54=1|38={FILLS}|40=2|44=1.00|111=1"));
+    harness.settle();
+    harness.order(1, "s", 2, FILLS as u64, "1.00");
+    for _ in 0..10_000 {
+        let before = harness.received(0).len();
+        harness.run_steps(1);
+        let at_once = harness.received(0).len() - before;
+        assert!(at_once < FILLS / 2, "{at_once} reports were written in one cycle");
+    }
+    assert_eq!(
+        fills(&harness, 0),
+        FILLS,
+        "{:?}",
+        [0, 1].map(|it| harness.received(it).last().map(ToString::to_string))
+    );
+}
+
+#[test]
 fn a_resend_waits_for_its_reader_and_others_do_not() {
     let mut harness = with_missed_fills();
     let early = fills(&harness, 0);

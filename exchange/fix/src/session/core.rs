@@ -2,6 +2,7 @@
 //! driver only in sequence, and only after identity and dictionary checks.
 
 use super::config::Config;
+use super::heartbeat::receipt_number;
 use super::logon::PendingLogon;
 use super::output::{Counters, DisconnectReason};
 use super::resend::{Gap, Queued};
@@ -45,6 +46,8 @@ pub(super) enum State {
     /// We have sent a Logout and await the peer's reply. `why` is the reason to report when the connection
     /// closes.
     LogoutSent { since: Nanos, why: DisconnectReason },
+    /// The peer has sent a Logout, and our reply waits for the answer to a last request for a receipt.
+    LogoutReceived { since: Nanos },
     /// The driver is to disconnect once the last bytes are transmitted.
     Closing(DisconnectReason),
 }
@@ -80,6 +83,8 @@ pub(super) struct Core<O> {
     pub(super) test_request_sent_at: Option<Nanos>,
     /// The peer has confirmed that it has read our messages below this sequence number.
     pub(super) read_below: u64,
+    /// The application wants a receipt for our messages below this sequence number before the session ends.
+    pub(super) confirm_below: u64,
     pub(super) gap: Gap,
     pub(super) outbox: O,
     /// The inbound sequence number that was expected when this process took the session over from another.
@@ -158,6 +163,7 @@ impl<O: Outbox> Core<O> {
             State::LogonSent { seq, .. } => self.on_logon_response(message, seq),
             State::Active => self.on_active(message),
             State::LogoutSent { why, .. } => self.on_message_after_logout(message, why),
+            State::LogoutReceived { .. } => self.on_message_after_peer_logout(message),
             // The poll loop reads no message in these states.
             State::Disconnected | State::LogonPending(_) | State::Closing(_) => {
                 unreachable!("no message is read in {:?}", self.state)
@@ -469,15 +475,40 @@ impl<O: Outbox> Core<O> {
     /// detected at the next Logon.
     fn on_logout(&mut self, seq: u64) -> MessageOutcome {
         self.count_received(seq);
+        if self.read_below < self.confirm_below && !self.owes_resend() {
+            self.request_receipt();
+            self.state = State::LogoutReceived { since: self.now };
+        } else {
+            self.answer_logout();
+        }
+        MessageOutcome::LoggedOut
+    }
+
+    pub(super) fn answer_logout(&mut self) {
         if !self.owes_resend() {
             self.send_admin(msg_type::LOGOUT, |_| {});
         }
         self.close(DisconnectReason::PeerLogout);
-        MessageOutcome::LoggedOut
     }
 
-    /// Handles a message that arrives after our Logout. Only the Logout reply and ResendRequests are
-    /// processed. Other messages do not advance the sequence number, so they are requested again after the
+    /// Handles a message that arrives after the peer's Logout. Only Heartbeats are processed.
+    fn on_message_after_peer_logout(&mut self, message: &Message<'_>) -> MessageOutcome {
+        if let Ok(seq) = message.seq()
+            && message.msg_type() == msg_type::HEARTBEAT.as_bytes()
+            && self.has_own_begin_string(message)
+            && self.check_identity(message).is_ok()
+        {
+            self.count_received(seq);
+            self.on_heartbeat(message);
+            if self.read_below >= self.confirm_below {
+                self.answer_logout();
+            }
+        }
+        MessageOutcome::None
+    }
+
+    /// Handles a message that arrives after our Logout. Only the Logout reply, ResendRequests and requests
+    /// for a receipt are processed. Other messages do not advance the sequence number, so they are requested again after the
     /// next Logon.
     fn on_message_after_logout(&mut self, message: &Message<'_>, why: DisconnectReason) -> MessageOutcome {
         let Ok(seq) = message.seq() else { return MessageOutcome::None };
@@ -489,6 +520,9 @@ impl<O: Outbox> Core<O> {
                 self.count_received(seq);
                 self.close(why);
                 MessageOutcome::LoggedOut
+            }
+            b"1" if seq == self.next_in && receipt_number(message).is_some() => {
+                self.handle_in_sequence(message)
             }
             b"2" if !message.is_poss_dup() => self.on_resend_request(message, seq),
             _ => MessageOutcome::None,

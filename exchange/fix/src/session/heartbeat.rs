@@ -13,6 +13,14 @@ const TEST_REQ_ID: &str = "TEST";
 /// The start of the TestReqID(112) of a request for a receipt. The request's own MsgSeqNum(34) follows.
 const RECEIPT_PREFIX: &str = "READ-";
 
+/// How long the reply to a Logout waits for a receipt. QuickFIX waits two seconds for that reply.
+const LAST_RECEIPT_TIMEOUT: Nanos = Nanos::SECOND;
+
+/// The MsgSeqNum(34) in the TestReqID(112) of a request for a receipt, or of its answer.
+pub(super) fn receipt_number(message: &Message<'_>) -> Option<u64> {
+    message.str(tags::TEST_REQ_ID).ok()?.strip_prefix(RECEIPT_PREFIX)?.parse().ok()
+}
+
 fn after(at: Nanos, wait: Nanos) -> Nanos {
     Nanos(at.0.saturating_add(wait.0))
 }
@@ -45,6 +53,7 @@ impl<O: Outbox> Core<O> {
                 Some(after(since, self.config.logon_timeout))
             }
             State::LogoutSent { since, .. } => Some(after(since, self.config.logout_timeout)),
+            State::LogoutReceived { since } => Some(after(since, LAST_RECEIPT_TIMEOUT)),
             State::Active => {
                 let has_heartbeats = self.heartbeat_interval.0 > 0;
                 let silence = has_heartbeats.then(|| self.silence_deadline());
@@ -69,6 +78,7 @@ impl<O: Outbox> Core<O> {
                 DisconnectReason::LogoutComplete => DisconnectReason::LogoutTimeout,
                 other => other,
             }),
+            State::LogoutReceived { .. } => self.answer_logout(),
             State::Active => return self.on_active_timeout(),
             State::Disconnected | State::LogonPending(_) | State::Closing(_) => {}
         }
@@ -90,9 +100,7 @@ impl<O: Outbox> Core<O> {
     /// Records a receipt. FIX engines process messages in sequence, so a peer that answers a TestRequest has
     /// read everything before it.
     pub(super) fn on_heartbeat(&mut self, message: &Message<'_>) {
-        let id = message.str(tags::TEST_REQ_ID).ok();
-        let seq = id.and_then(|id| id.strip_prefix(RECEIPT_PREFIX)?.parse().ok());
-        if let Some(seq) = seq.filter(|seq| *seq < self.next_out) {
+        if let Some(seq) = receipt_number(message).filter(|seq| *seq < self.next_out) {
             self.read_below = self.read_below.max(seq);
         }
     }

@@ -46,6 +46,7 @@ impl<O: Outbox> Core<O> {
         self.next_out = 1;
         self.first_own_seq = 1;
         self.read_below = 0;
+        self.confirm_below = 0;
         self.recall_range = None;
         self.recall_due = false;
         self.stop_resending();

@@ -62,8 +62,10 @@ impl ClientSessions {
         self.logons.pending.handle_disconnected(connection);
         self.logons.duplicates.remove(connection);
         if let Some(index) = self.clients.by_connection.remove(&connection) {
+            let has_logged_out = self.clients[index].fix.session.is_peer_logging_out();
+            let reason = if has_logged_out { LogoutReason::Requested } else { LogoutReason::Disconnected };
             self.clients[index].disconnected(now);
-            self.end_session(now, index, LogoutReason::Disconnected, out);
+            self.end_session(now, index, reason, out);
         }
     }
 

@@ -191,7 +191,7 @@ impl FixSession {
         {
             let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };
             self.session.outbox_mut().note_report(sent);
-            self.receipts.schedule(now);
+            self.schedule_receipt(now);
         }
         Ok(())
     }

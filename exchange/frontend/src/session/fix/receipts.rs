@@ -5,8 +5,10 @@
 //! receipt shortly after it has sent reports, and adds the last confirmed report to its delivery watermarks.
 //! At the reset, the engine moves the watermark back to that report.
 //!
-//! A Logout is no receipt: at the end of its day, QuickFIX sends one and disconnects without reading on.
+//! A Logout is no receipt: at the end of its day, QuickFIX sends one and disconnects without reading on. So a
+//! client that logs out with unconfirmed reports is asked once more, before its Logout is answered.
 
+use super::FixSession;
 use crate::session::client::ClientSession;
 use calendar::ResetPolicy;
 use wire::attachment::ConfirmedReport;
@@ -22,12 +24,13 @@ pub(in crate::session) struct Receipts {
     pub(in crate::session) due: Option<Nanos>,
 }
 
-impl Receipts {
-    /// Schedules a request for a receipt, unless one is already due.
+impl FixSession {
+    /// Schedules a request for a receipt for the messages so far, unless one is already due.
     #[inline]
-    pub(super) fn schedule(&mut self, now: Nanos) {
-        if self.is_enabled && self.due.is_none() {
-            self.due = Some(now.saturating_add(RECEIPT_DELAY));
+    pub(super) fn schedule_receipt(&mut self, now: Nanos) {
+        if self.receipts.is_enabled {
+            self.receipts.due.get_or_insert(now.saturating_add(RECEIPT_DELAY));
+            self.session.confirm_before_logout();
         }
     }
 }
@@ -39,7 +42,7 @@ impl ClientSession {
         let is_scheduled = self.core.schedule.reset == ResetPolicy::Period;
         let is_enabled = is_scheduled && !self.is_binary() && rules.repeats_unconfirmed_reports();
         self.fix.receipts = Receipts { is_enabled, due: None };
-        self.fix.receipts.schedule(now);
+        self.fix.schedule_receipt(now);
     }
 
     pub(in crate::session) fn request_due_receipt(&mut self, now: Nanos) {

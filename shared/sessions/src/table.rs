@@ -2,7 +2,7 @@
 
 use crate::protocol::{Head, Kind, MAX_BODY_BYTES};
 use crate::shares::Shares;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -53,8 +53,7 @@ struct Details {
 
 impl Session {
     fn accepts(&self, head: Head, caller: &[u8]) -> bool {
-        // `==` would call `memcmp`, which takes hundreds of cycles on the dangling pointer of an empty name.
-        self.token == head.token && self.details.caller.iter().eq(caller)
+        self.token == head.token && self.details.caller == caller
     }
 
     /// Stores the reply to the request with sequence number `frame`, replacing the session's previous reply.
@@ -129,25 +128,9 @@ pub(crate) struct TableExtension<'a> {
     long_replies: Cow<'a, BTreeMap<u64, LongReply>>,
 }
 
-type SessionsById = hashbrown::HashMap<u64, Session, rustc_hash::FxBuildHasher>;
-
-/// Snapshots list the sessions in the order of their ids, so that all engines write the same bytes.
-fn in_order(sessions: &SessionsById) -> BTreeMap<&u64, &Session> {
-    sessions.iter().collect()
-}
-
-fn write_sessions<S: Serializer>(sessions: &SessionsById, serializer: S) -> Result<S::Ok, S::Error> {
-    in_order(sessions).serialize(serializer)
-}
-
-fn read_sessions<'a, D: Deserializer<'a>>(deserializer: D) -> Result<SessionsById, D::Error> {
-    BTreeMap::deserialize(deserializer).map(|sessions| sessions.into_iter().collect())
-}
-
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SessionTable {
-    #[serde(serialize_with = "write_sessions", deserialize_with = "read_sessions")]
-    by_id: SessionsById,
+    by_id: BTreeMap<u64, Session>,
     /// The LRU order: maps the sequence number of a frame that used a session to the session's id. Entries
     /// are refreshed lazily during eviction, not on every request.
     by_use: BTreeMap<u64, u64>,
@@ -222,22 +205,20 @@ impl SessionTable {
     }
 
     pub(crate) fn extension(&self) -> TableExtension<'_> {
-        let details =
-            in_order(&self.by_id).into_values().map(|session| Cow::Borrowed(&session.details)).collect();
+        let details = self.by_id.values().map(|session| Cow::Borrowed(&session.details)).collect();
         TableExtension { details, long_replies: Cow::Borrowed(&self.long_replies.by_frame) }
     }
 
     pub(crate) fn restore_extension(&mut self, extension: TableExtension<'_>) {
         self.long_replies.by_frame = extension.long_replies.into_owned();
-        let in_order: BTreeMap<_, _> = self.by_id.iter_mut().collect();
-        for (session, details) in in_order.into_values().zip(extension.details) {
+        for (session, details) in self.by_id.values_mut().zip(extension.details) {
             session.details = details.into_owned();
         }
     }
 
     /// Builds the indexes that snapshots do not store. This is the last step of a restore.
     pub(crate) fn restore_shares(&mut self) {
-        for session in in_order(&self.by_id).into_values() {
+        for session in self.by_id.values() {
             self.shares.insert(&session.details.caller, session.listed, 1);
         }
         for (&frame, reply) in &self.long_replies.by_frame {

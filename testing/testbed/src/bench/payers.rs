@@ -68,13 +68,15 @@ pub(super) struct Demand {
     pub(super) callers: usize,
     /// Transfers of a request.
     pub(super) request_len: usize,
+    /// What each transfer carries; may be empty.
+    pub(super) metadata: &'static [u8],
 }
 
 impl Demand {
     /// Large requests, with about `window` unanswered transfers in each session.
     pub(super) fn batches(sessions: usize, window: usize) -> Self {
         let callers = window.div_ceil(MAX_REQUEST_LEN);
-        Self { sessions, callers, request_len: window / callers }
+        Self { sessions, callers, request_len: window / callers, metadata: &[] }
     }
 }
 
@@ -157,13 +159,9 @@ impl Payers {
             {
                 let transfers = (0..demand.request_len).map(|_| {
                     let (from, to) = self.accounts.draw(&mut random, owner, self.clients.len());
-                    Operation::transfer(
-                        self.next_id(),
-                        name(b'a', from),
-                        name(b'a', to),
-                        Money(1),
-                        self.currency,
-                    )
+                    let (from, to) = (name(b'a', from), name(b'a', to));
+                    let transfer = Operation::transfer(self.next_id(), from, to, Money(1), self.currency);
+                    Operation { metadata: demand.metadata.into(), ..transfer }
                 });
                 let (done, position) = count_done(self.clients[owner].ledger(transfers).await)?;
                 took.borrow_mut().saturating_record_n(self.clock.now().since(began).0, done as u64);

@@ -46,6 +46,9 @@ pub struct TransfersArgs {
     /// Choose accounts from a Zipf distribution instead of uniformly.
     #[arg(long)]
     zipf: bool,
+    /// Give each transfer over the binary protocol 43 bytes of metadata.
+    #[arg(long)]
+    metadata: bool,
     /// Sessions that send large batches.
     #[arg(long, default_value_t = 1)]
     sessions: usize,
@@ -74,6 +77,7 @@ pub struct TransfersArgs {
 
 /// How long the exchange may take for an answer.
 const PATIENCE: Duration = Duration::from_secs(30);
+const METADATA: &[u8; 43] = br#"{"order":"A-2041-77","channel":"shop-app1"}"#;
 /// Disks take long to sync and much at a time, so many frames wait for them.
 pub(super) const RINGS: &str = "[rings]\nuncommitted = 16384\nreorder = 32768\n";
 
@@ -156,12 +160,13 @@ fn over_binary(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         "medians, over the binary protocol",
         columns.map(|name| format!("{name:>13}")).concat()
     )?;
-    let single = Demand { sessions: 1, callers: 1, request_len: 1 };
+    let metadata = if args.metadata { &METADATA[..] } else { &[] };
+    let single = Demand { sessions: 1, callers: 1, request_len: 1, metadata };
     let parts = [
         (
             Part::Batches,
             format!("{sessions} sessions, {window} unanswered each"),
-            Demand::batches(sessions, window),
+            Demand { metadata, ..Demand::batches(sessions, window) },
         ),
         (Part::Single, "one at a time".to_owned(), single),
         (

@@ -56,9 +56,12 @@ check_out() {
     chown -R -h --from 0 "$user:$user" "$home/deploy"
 }
 
-# Gives the user the container files of release 0.4.0.
+# Gives the user the container files of release 0.4.0. They name the current image, which is the only one that tests build.
 check_out_release() {
+    local version
     check_out
+    version=$(sed -n 's/^  image: lockstep://p' "$files/compose.yaml")
     tar -C "$files" -xzf "$here/samples/containers-0.4.0.tar.gz"
+    sed -i "s/0\.4\.0/$version/" "$files"/{compose,kustomization,kubernetes/restore}.yaml
     chown -R "$user:$user" "$home/deploy"
 }

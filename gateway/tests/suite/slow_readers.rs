@@ -135,7 +135,7 @@ fn events_during_an_unread_resend_are_kept_in_any_number() {
 }
 
 #[test]
-fn live_reports_wait_in_the_log_while_the_socket_is_full() {
+fn live_reports_wait_in_memory_while_the_socket_is_full() {
     let mut harness = Harness::new();
     harness.log_on([0, 1]);
     harness.order(0, "b", 1, 10_000, "1.00");
@@ -143,6 +143,8 @@ fn live_reports_wait_in_the_log_while_the_socket_is_full() {
     harness.block_sending(0, true);
     sell(&mut harness, 0..MISSED);
     assert_eq!(fills(&harness, 0), 0);
+    // A busy session would never catch up if it had to fetch them.
+    harness.remove_events();
     harness.block_sending(0, false);
     harness.settle();
     assert_eq!(fills(&harness, 0), MISSED);

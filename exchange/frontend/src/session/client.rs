@@ -17,7 +17,7 @@ use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq, Rules};
 
 /// The most bytes of FIX reports to queue for a client before writing to its socket. Without this limit, the
 /// thousands of fills of one order would all get their SendingTime before the socket is found to be full. Further
-/// reports are not lost: they are fetched from the log as the client reads.
+/// reports are not lost: they follow as the client reads.
 const MAX_PENDING_OUTPUT: usize = 1 << 20;
 
 /// Why a valid request is not sent to the exchange.
@@ -204,7 +204,7 @@ impl ClientSession {
         self.fix.recall = None;
     }
 
-    /// Whether new reports stay in the log for now, because a FIX client has yet to read earlier messages. A
+    /// Whether new reports must wait, because a FIX client has yet to read earlier messages. A
     /// FIX message is stamped when it is written, and engines discard one that has waited too long.
     fn holds_reports_back(&self) -> bool {
         let is_full =
@@ -232,7 +232,7 @@ impl ClientSession {
         context: ReportContext<'_>,
     ) -> Result<Option<ReportRange>, FrameError> {
         if self.holds_reports_back() {
-            self.core.delivery.defer(event.header().report);
+            self.core.delivery.defer(event.header().report, event.bytes());
             return Ok(None);
         }
         self.report(now, event, context)
@@ -271,7 +271,9 @@ impl ClientSession {
         if self.fix.recall.as_ref().is_some_and(|recall| recall.is_fetching(wanted)) {
             return self.fix.handle_recalled_events(now, *wanted, fetched, context);
         }
-        let Some(held) = self.core.delivery.end_fetch(wanted) else { return Ok(None) };
+        if !self.core.delivery.end_fetch(wanted) {
+            return Ok(None);
+        }
         if self.fix.has_backlog() {
             // Drop the events. They are fetched again once the resend backlog has drained.
             return Ok(None);
@@ -282,11 +284,28 @@ impl ClientSession {
             self.report(now, &event, context)?;
         }
         self.skip_lost(now, wanted.upto);
-        let mut missing = None;
-        for event in events(&held) {
-            missing = missing.or(self.handle_event(now, &event?, context)?);
+        self.report_waiting(now, context)?;
+        Ok(self.fetch_missing())
+    }
+
+    /// Whether [`ClientSession::report_waiting`] has something to report.
+    #[inline]
+    pub(super) fn can_report_waiting(&mut self) -> bool {
+        self.core.delivery.is_next_waiting() && !self.holds_reports_back()
+    }
+
+    /// Reports events that have waited in memory, until reports are held back again.
+    pub(super) fn report_waiting(
+        &mut self,
+        now: Nanos,
+        context: ReportContext<'_>,
+    ) -> Result<(), FrameError> {
+        while !self.holds_reports_back()
+            && let Some(event) = self.core.delivery.take_waiting()
+        {
+            self.report(now, &Event::read_verified(&event)?, context)?;
         }
-        Ok(missing.or_else(|| self.fetch_missing()))
+        Ok(())
     }
 
     /// Skips any undelivered events up to `upto`, because no log retains them, and tells the client.

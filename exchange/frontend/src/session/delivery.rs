@@ -8,13 +8,11 @@
 //! the next one resumes from the last committed watermark. Reports after the watermark may already have been
 //! sent, so FIX clients receive them with PossResend (97).
 
+use super::waiting_events::WaitingEvents;
 use archive::ReportRange;
 use wire::command::{MOST_UNMARKED, SessionMark};
 use wire::event::SessionNumbers;
 use wire::{Event, FrameError, ReportSeq, Seq, SessionId, prelude};
-
-/// The maximum bytes of newer events to buffer during a fetch. Events that do not fit are fetched later.
-const MAX_HELD_BYTES: usize = 1 << 20;
 
 /// The maximum number of events per fetch. A client that has missed more receives them in chunks, at the pace
 /// at which it reads.
@@ -25,7 +23,7 @@ const EVENTS_PER_FETCH: u32 = 512;
 pub(crate) enum DeliveryDecision {
     /// Report it now.
     Deliver,
-    /// Send nothing: the event must wait for a fetch, was already reported, or the client is disconnected.
+    /// Send nothing: the event must wait for earlier ones, was already reported, or the client is disconnected.
     Skip,
     /// Fetch this range of earlier events first. The new event is buffered meanwhile.
     Fetch(ReportRange),
@@ -37,8 +35,8 @@ enum DeliveryState {
     Paused,
     /// Events are reported as they come.
     Live,
-    /// The events up to `upto` are being fetched; `held` are events after them.
-    Fetching { upto: ReportSeq, held: Vec<u8> },
+    /// The events up to `upto` are being fetched.
+    Fetching { upto: ReportSeq },
 }
 
 /// Tracks which of a session's events have been reported, and detects gaps.
@@ -46,6 +44,7 @@ enum DeliveryState {
 pub(crate) struct ReportDelivery {
     session: SessionId,
     state: DeliveryState,
+    waiting: WaitingEvents,
     /// The last event that was reported, or that needs no report.
     delivered: ReportSeq,
     /// Another gateway may have reported the events up to this one.
@@ -61,6 +60,7 @@ impl ReportDelivery {
         Self {
             session,
             state: DeliveryState::Paused,
+            waiting: WaitingEvents::default(),
             delivered: ReportSeq(0),
             uncertain_upto: ReportSeq(0),
             latest: ReportSeq(0),
@@ -94,6 +94,7 @@ impl ReportDelivery {
     /// Stops delivery, for example when the client disconnects or the session moves to another gateway.
     pub(crate) fn pause(&mut self) {
         self.state = DeliveryState::Paused;
+        self.waiting.clear();
     }
 
     pub(crate) fn delivered(&self) -> ReportSeq {
@@ -121,6 +122,7 @@ impl ReportDelivery {
         if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
             self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
             (self.latest, self.uncertain_upto) = (report, self.uncertain_upto.min(self.delivered));
+            self.waiting.clear();
             if self.state != DeliveryState::Paused {
                 self.state = DeliveryState::Live;
             }
@@ -131,53 +133,60 @@ impl ReportDelivery {
     /// Decides what to do with a live or fetched event, and advances the delivery state.
     pub(crate) fn handle_event(&mut self, report: ReportSeq, event: &[u8]) -> DeliveryDecision {
         self.latest = self.latest.max(report);
-        match &mut self.state {
-            _ if report <= self.delivered => DeliveryDecision::Skip,
-            DeliveryState::Paused => DeliveryDecision::Skip,
-            DeliveryState::Live if report == self.delivered.next() => {
-                self.delivered = report;
-                DeliveryDecision::Deliver
-            }
-            DeliveryState::Live => DeliveryDecision::Fetch(self.fetch(ReportSeq(report.0 - 1), event)),
-            DeliveryState::Fetching { held, .. } => {
-                if held.len() + event.len() <= MAX_HELD_BYTES {
-                    held.extend_from_slice(event);
-                }
-                DeliveryDecision::Skip
-            }
+        if self.state == DeliveryState::Live && report == self.delivered.next() {
+            self.delivered = report;
+            return DeliveryDecision::Deliver;
+        }
+        if report <= self.delivered {
+            return DeliveryDecision::Skip;
+        }
+        self.defer(report, event);
+        self.fetch_missing().map_or(DeliveryDecision::Skip, DeliveryDecision::Fetch)
+    }
+
+    /// Records an event that cannot be reported now. [`ReportDelivery::take_waiting`] returns it later, or
+    /// [`ReportDelivery::fetch_missing`] fetches it.
+    pub(crate) fn defer(&mut self, report: ReportSeq, event: &[u8]) {
+        self.latest = self.latest.max(report);
+        if self.state != DeliveryState::Paused && report > self.delivered {
+            self.waiting.push(report, event);
         }
     }
 
-    /// Records an event that cannot be reported now, so that [`ReportDelivery::fetch_missing`] fetches it
-    /// later.
-    pub(crate) fn defer(&mut self, report: ReportSeq) {
-        self.latest = self.latest.max(report);
+    /// Whether the next event to report is waiting in memory.
+    #[inline]
+    pub(crate) fn is_next_waiting(&mut self) -> bool {
+        self.state == DeliveryState::Live
+            && self.waiting.first_after(self.delivered) == Some(self.delivered.next())
     }
 
-    /// Completes the fetch of `wanted` and returns the events buffered meanwhile. The caller must handle the
-    /// fetched events first, then the buffered ones. Returns `None` if the fetch is stale.
-    pub(crate) fn end_fetch(&mut self, wanted: &ReportRange) -> Option<Vec<u8>> {
-        let DeliveryState::Fetching { upto, held } = &mut self.state else { return None };
-        if (wanted.behind, wanted.upto) != (self.delivered, *upto) {
+    /// Removes the next event to report, if it is waiting in memory. The caller must handle it.
+    pub(crate) fn take_waiting(&mut self) -> Option<Box<[u8]>> {
+        if self.is_next_waiting() { self.waiting.pop() } else { None }
+    }
+
+    /// Completes the fetch of `wanted`, whose events the caller must then handle. Returns false if the fetch
+    /// is stale.
+    pub(crate) fn end_fetch(&mut self, wanted: &ReportRange) -> bool {
+        let is_current =
+            self.state == DeliveryState::Fetching { upto: wanted.upto } && wanted.behind == self.delivered;
+        if is_current {
+            self.state = DeliveryState::Live;
+        }
+        is_current
+    }
+
+    /// Starts fetching the next chunk of events if delivery lags and they are not waiting in memory. Returns
+    /// the range to fetch.
+    pub(crate) fn fetch_missing(&mut self) -> Option<ReportRange> {
+        if self.state != DeliveryState::Live || self.delivered >= self.latest || self.is_next_waiting() {
             return None;
         }
-        let held = std::mem::take(held);
-        self.state = DeliveryState::Live;
-        Some(held)
-    }
-
-    /// Starts fetching the next chunk of missing events, up to `upto` at most, and buffers `event`.
-    fn fetch(&mut self, upto: ReportSeq, event: &[u8]) -> ReportRange {
-        let upto = upto.min(ReportSeq(self.delivered.0.saturating_add(EVENTS_PER_FETCH)));
-        self.state = DeliveryState::Fetching { upto, held: event.to_vec() };
-        ReportRange { session: self.session, behind: self.delivered, upto }
-    }
-
-    /// Starts a fetch if delivery still lags after all fetched and buffered events were handled, for example
-    /// because the buffer overflowed. Returns the range to fetch.
-    pub(crate) fn fetch_missing(&mut self) -> Option<ReportRange> {
-        (self.state == DeliveryState::Live && self.delivered < self.latest)
-            .then(|| self.fetch(self.latest, &[]))
+        let last_missing =
+            self.waiting.first_after(self.delivered).map_or(self.latest.0, |first| first.0 - 1);
+        let upto = ReportSeq(last_missing.min(self.delivered.0.saturating_add(EVENTS_PER_FETCH)));
+        self.state = DeliveryState::Fetching { upto };
+        Some(ReportRange { session: self.session, behind: self.delivered, upto })
     }
 
     /// Treats the events up to `upto` as delivered, because no log retains them.
@@ -293,6 +302,7 @@ impl DeliveryMarks {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::session::waiting_events::MAX_WAITING_BYTES;
     use proptest::prelude::*;
 
     const SESSION: SessionId = SessionId(7);
@@ -330,11 +340,16 @@ mod tests {
 
         fn finish_fetch(&mut self) {
             let Some(reports) = self.wanted.pop() else { return };
-            let Some(held) = self.delivery.end_fetch(&reports) else { return };
-            (reports.behind.0 + 1..=reports.upto.0).for_each(|report| self.handle_event(report));
-            let held: Vec<u32> =
-                held.chunks(4).map(|bytes| u32::from_le_bytes(bytes.try_into().expect("four"))).collect();
-            held.into_iter().for_each(|report| self.handle_event(report));
+            if self.delivery.end_fetch(&reports) {
+                (reports.behind.0 + 1..=reports.upto.0).for_each(|report| self.handle_event(report));
+                self.report_waiting();
+            }
+        }
+
+        fn report_waiting(&mut self) {
+            while let Some(event) = self.delivery.take_waiting() {
+                self.handle_event(u32::from_le_bytes((*event).try_into().expect("four bytes")));
+            }
             self.wanted.extend(self.delivery.fetch_missing());
         }
     }
@@ -345,9 +360,10 @@ mod tests {
         delivery.start();
         let piece = ReportRange { session: SESSION, behind: ReportSeq(0), upto: ReportSeq(1) };
         assert_eq!(delivery.handle_event(ReportSeq(2), &[0]), DeliveryDecision::Fetch(piece));
-        assert_eq!(delivery.handle_event(ReportSeq(3), &vec![0; MAX_HELD_BYTES]), DeliveryDecision::Skip);
-        assert_eq!(delivery.end_fetch(&piece), Some(vec![0]));
+        assert_eq!(delivery.handle_event(ReportSeq(3), &vec![0; MAX_WAITING_BYTES]), DeliveryDecision::Skip);
+        assert!(delivery.end_fetch(&piece));
         assert_eq!(delivery.handle_event(ReportSeq(1), &[0]), DeliveryDecision::Deliver);
+        assert_eq!(delivery.take_waiting().as_deref(), Some(&[0][..]));
         assert_eq!(delivery.handle_event(ReportSeq(2), &[0]), DeliveryDecision::Deliver);
         let rest = ReportRange { session: SESSION, behind: ReportSeq(2), upto: ReportSeq(3) };
         assert_eq!(delivery.fetch_missing(), Some(rest));
@@ -368,7 +384,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_event_is_reported_once_and_in_order(steps in prop::collection::vec(0..5_u8, 0..300), left in 0..40_u32) {
+        fn every_event_is_reported_once_and_in_order(steps in prop::collection::vec(0..7_u8, 0..300), left in 0..40_u32) {
             let mut delivery = ReportDelivery::new(SESSION);
             delivery.resume(&SessionNumbers {
                 next_client_seq: 1,
@@ -387,6 +403,11 @@ mod tests {
                         story.delivery.start();
                     }
                     2 => story.finish_fetch(),
+                    3 => story.report_waiting(),
+                    4 => {
+                        story.last += 1;
+                        story.delivery.defer(ReportSeq(story.last), &story.last.to_le_bytes());
+                    }
                     _ => {
                         story.last += 1;
                         story.handle_event(story.last);

@@ -247,6 +247,22 @@ impl ClientSessions {
         Ok(())
     }
 
+    /// Continues with reports that were held back. A client gets one chunk in each duty cycle, so that the
+    /// gateway learns in between whether its socket is full.
+    pub(super) fn report_waiting(&mut self, now: Nanos, out: Out<'_>) -> usize {
+        let ready = std::mem::take(&mut self.work.waiting_events);
+        for &index in &ready {
+            let client = &mut self.clients[index];
+            if let Err(error) = client.report_waiting(now, self.exchange.context()) {
+                tracing::error!(client = client.core.comp_id, %error, "an event cannot be reported");
+            }
+            self.enforce_report_limit(now, index);
+            self.reject_unknown_poss_dups(now, index);
+            self.process_outputs(now, index, out);
+        }
+        ready.len()
+    }
+
     /// Reports the new trading phase of an instrument to its subscribers.
     fn report_phase(&mut self, now: Nanos, instrument: InstrumentId, call: Option<Call>) {
         let Some(instrument) = self.exchange.instruments.get(instrument) else { return };

@@ -35,6 +35,7 @@ mod quotas;
 mod requests;
 mod slices;
 mod subscriptions;
+mod waiting_events;
 mod work;
 
 pub use self::requests::HALTED_TEXT;
@@ -273,8 +274,10 @@ impl ClientSessions {
     /// Runs expired timers, flushes queued output and retries commands that could not be sent. Returns the
     /// number of work items done.
     pub fn handle_time(&mut self, now: Nanos, out: Out<'_>) -> usize {
-        let mut work =
-            self.continue_held(now, out) + self.continue_resends(now, out) + self.request_slice(now, out);
+        let mut work = self.continue_held(now, out)
+            + self.continue_resends(now, out)
+            + self.report_waiting(now, out)
+            + self.request_slice(now, out);
         while let Some(index) = self.work.next_with_outputs() {
             self.process_outputs(now, index, out);
             work += 1;

@@ -125,6 +125,9 @@ impl ClientSessions {
         self.work
             .missing_events
             .extend(client.fetch_missing().map(|reports| (reports, self.exchange.last_event)));
+        if client.can_report_waiting() {
+            self.work.waiting_events.insert(index);
+        }
         self.send_due_mark(now, index, out);
         self.set_timer(index);
         self.clients.update_count(index);

@@ -25,6 +25,8 @@ pub(super) struct WorkQueues {
     timers: BinaryHeap<Reverse<(Nanos, usize)>>,
     /// Sessions that continue a resend in the next duty cycle.
     pub(super) resends: BTreeSet<usize>,
+    /// Clients whose next reports are waiting in memory, and can be sent.
+    pub(super) waiting_events: BTreeSet<usize>,
     /// Sessions with a logon command waiting to be sent.
     pub(super) logons: BTreeSet<usize>,
     /// Sessions with a logout command waiting to be sent.
@@ -89,7 +91,14 @@ impl WorkQueues {
 
     /// Whether no work is pending, apart from timers and held requests.
     pub(super) fn is_empty(&self) -> bool {
-        let sets = [&self.resends, &self.logons, &self.logouts, &self.pending_logouts, &self.poss_dups];
+        let sets = [
+            &self.resends,
+            &self.waiting_events,
+            &self.logons,
+            &self.logouts,
+            &self.pending_logouts,
+            &self.poss_dups,
+        ];
         self.outputs.is_empty() && self.missing_events.is_empty() && sets.iter().all(|set| set.is_empty())
     }
 }

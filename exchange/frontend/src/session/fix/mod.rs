@@ -168,8 +168,8 @@ impl FixSession {
         });
     }
 
-    /// Whether a long resend is under way. New reports are then not sent, but fetched from the log
-    /// afterwards. The client could only queue them until its gap is filled, and they would push messages
+    /// Whether a long resend is under way. New reports are then held back until it
+    /// ends. The client could only queue them until its gap is filled, and they would push messages
     /// that it still needs out of the outbox.
     pub(super) fn has_backlog(&self) -> bool {
         self.session.resend_backlog() > self.max_waiting

@@ -192,10 +192,14 @@ pub(super) fn recover(
     wake(connection, account, now)
 }
 
-/// Makes an account's debts due for collection now. Called when the account receives money.
-pub(super) fn wake(connection: &mut Connection, account: &str, now: Time) -> Result<(), DatabaseError> {
+/// Makes an account's debts due for collection now. Called when the account receives money. This also
+/// changes a due time in the past, which tells an attempt in flight of the money ([`Debtor::finish_attempt`]).
+///
+/// # Errors
+/// A database operation failed.
+pub fn wake(connection: &mut Connection, account: &str, now: Time) -> Result<(), DatabaseError> {
     connection.execute(
-        "UPDATE debtor SET due_at = $2, failures = $3 WHERE account = $1 AND due_at > $2",
+        "UPDATE debtor SET due_at = $2, failures = $3 WHERE account = $1 AND due_at IS NOT NULL",
         &[account.into(), now.into(), Value::Integer(0)],
     )?;
     Ok(())

@@ -166,6 +166,17 @@ impl Debtor {
         }
     }
 
+    /// Like [`Debtor::handle`], for an attempt that was planned when the due time was `planned_due`. Money that
+    /// arrives changes the due time. The attempt may have missed that money, so another one follows at once.
+    pub fn finish_attempt(&mut self, now: Time, planned_due: Option<Time>, input: Input) {
+        let may_have_missed_money =
+            self.progress.due != planned_due && !matches!(input, Input::Unanswered { .. });
+        self.handle(now, input);
+        if may_have_missed_money {
+            self.progress.due = self.progress.due.map(|due| due.min(now));
+        }
+    }
+
     /// Applies the requested write-off, if there is one, to what is still owed.
     pub(crate) fn apply_write_off(&mut self) {
         self.shortfalls.reduce_to(self.owed);

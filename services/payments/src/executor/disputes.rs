@@ -373,7 +373,8 @@ fn parse_debtor(id: &str) -> Option<(Currency, &str)> {
 
 impl Flow for Debtor {
     type Action = Collect;
-    type Input = debt::Input;
+    /// The due time for which the attempt was planned, and its result.
+    type Input = (Option<Time>, debt::Input);
     const KIND: &'static str = "debt";
     const CLAIM: &'static str =
         "WITH due AS (SELECT currency || '/' || account AS id FROM debtor WHERE due_at <= $1 AND leased_until <= $1 ORDER BY due_at LIMIT $3 {skip_locked})
@@ -398,8 +399,8 @@ impl Flow for Debtor {
         Self::plan(self, now)
     }
 
-    fn handle(&mut self, now: Time, input: debt::Input) {
-        Self::handle(self, now, input);
+    fn handle(&mut self, now: Time, (planned_due, input): Self::Input) {
+        self.finish_attempt(now, planned_due, input);
     }
 
     fn stopped(&self) -> Option<&str> {
@@ -415,7 +416,7 @@ impl Flow for Debtor {
         Effect::Wallet(Operation::transfer(action.transaction_id.clone(), cause))
     }
 
-    async fn carry_out(&self, app: &App, wallet: &HttpWallet, action: &Collect) -> (debt::Input, Note) {
+    async fn carry_out(&self, app: &App, wallet: &HttpWallet, action: &Collect) -> (Self::Input, Note) {
         let transfer = Transfer {
             transaction_id: action.transaction_id.clone(),
             from: self.account.clone(),
@@ -443,6 +444,6 @@ impl Flow for Debtor {
             debt::Input::Empty => Fact::Answer.note("the account has no money"),
             debt::Input::Unanswered { reason, .. } => unanswered(reason),
         };
-        (input, note)
+        ((self.progress.due, input), note)
     }
 }

@@ -473,3 +473,26 @@ fn work_that_fails_is_undone_and_does_not_disturb_others() {
         });
     });
 }
+
+#[test]
+fn money_that_arrives_during_an_attempt_to_collect_a_debt_is_collected_at_once() {
+    use payments::database::debtors;
+    use payments::dispute::debt::Input::Empty;
+
+    with_databases(|address| {
+        let mut connection = Connection::open(address).unwrap();
+        migrate(&mut connection).unwrap();
+        let (eur, owed) = (Currency::from_code("EUR").unwrap(), Amount::parse("85").unwrap());
+        let [paid_at, answered_at] = [1, 2].map(|seconds| NOW.after(Duration::from_secs(seconds)));
+        for (account, is_paid) in [("alice", true), ("bob", false)] {
+            debtors::add(&mut connection, account, eur, "dp_1", owed, NOW).unwrap();
+            let planned = debtors::load(&mut connection, account, eur).unwrap().unwrap();
+            if is_paid {
+                debtors::wake(&mut connection, account, paid_at).unwrap();
+            }
+            let mut debtor = debtors::load(&mut connection, account, eur).unwrap().unwrap();
+            debtor.finish_attempt(answered_at, planned.progress.due, Empty);
+            assert_eq!(debtor.plan(answered_at).is_some(), is_paid);
+        }
+    });
+}

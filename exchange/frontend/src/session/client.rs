@@ -320,16 +320,21 @@ impl ClientSession {
                 "events of this session are in no log any more: its client gets no reports of them"
             );
             self.core.delivery.skip_to(upto);
-            if let Some(connection) = &mut self.binary.connection {
-                connection.handle_lost_reports();
-                connection.handle_delivered(now, upto);
-            } else {
-                let after = self.fix.session.next_out() - 1;
-                self.fix.announce_loss(
-                    now,
-                    format_args!("up to {missing} reports that were due after MsgSeqNum(34) {after}"),
-                );
-            }
+            self.announce_lost(now, missing);
+        }
+    }
+
+    /// Tells the client that it gets no reports of the last `missing` events that count as delivered.
+    pub(super) fn announce_lost(&mut self, now: Nanos, missing: u32) {
+        if let Some(connection) = &mut self.binary.connection {
+            connection.handle_lost_reports();
+            connection.handle_delivered(now, self.core.delivery.delivered());
+        } else {
+            let after = self.fix.session.next_out() - 1;
+            self.fix.announce_loss(
+                now,
+                format_args!("up to {missing} reports that were due after MsgSeqNum(34) {after}"),
+            );
         }
     }
 

@@ -255,6 +255,7 @@ impl ClientSessions {
             let client = &mut self.clients[index];
             if let Err(error) = client.report_waiting(now, self.exchange.context()) {
                 tracing::error!(client = client.core.comp_id, %error, "an event cannot be reported");
+                client.announce_lost(now, 1);
             }
             self.enforce_report_limit(now, index);
             self.reject_unknown_poss_dups(now, index);

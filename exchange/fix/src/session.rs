@@ -424,8 +424,9 @@ impl<O: Outbox> Session<O> {
         }
     }
 
-    /// Asks for a receipt for all messages so far if the peer logs out without having given one. The reply to
-    /// its Logout then waits for that receipt, for at most a second.
+    /// Marks all messages sent so far as needing a receipt, which is the peer's Heartbeat in response to the
+    /// TestRequest of [`Session::request_receipt`]. If the peer sends a Logout while that receipt is missing,
+    /// the session sends such a TestRequest, and delays its Logout reply by up to a second.
     #[inline]
     pub fn confirm_before_logout(&mut self) {
         self.core.confirm_below = self.core.next_out;

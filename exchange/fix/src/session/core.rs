@@ -46,7 +46,8 @@ pub(super) enum State {
     /// We have sent a Logout and await the peer's reply. `why` is the reason to report when the connection
     /// closes.
     LogoutSent { since: Nanos, why: DisconnectReason },
-    /// The peer has sent a Logout, and our reply waits for the answer to a last request for a receipt.
+    /// The peer has sent a Logout, and our reply waits for the Heartbeat that confirms that it has read our
+    /// messages.
     LogoutReceived { since: Nanos },
     /// The driver is to disconnect once the last bytes are transmitted.
     Closing(DisconnectReason),
@@ -507,9 +508,9 @@ impl<O: Outbox> Core<O> {
         MessageOutcome::None
     }
 
-    /// Handles a message that arrives after our Logout. Only the Logout reply, ResendRequests and requests
-    /// for a receipt are processed. Other messages do not advance the sequence number, so they are requested again after the
-    /// next Logon.
+    /// Handles a message that arrives after our Logout. Only three kinds are processed: the Logout reply,
+    /// ResendRequests, and a TestRequest by which the peer checks that we have read its messages. Other
+    /// messages do not advance the sequence number, so they are requested again after the next Logon.
     fn on_message_after_logout(&mut self, message: &Message<'_>, why: DisconnectReason) -> MessageOutcome {
         let Ok(seq) = message.seq() else { return MessageOutcome::None };
         if !self.has_own_begin_string(message) || self.check_identity(message).is_err() {

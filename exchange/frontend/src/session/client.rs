@@ -294,7 +294,8 @@ impl ClientSession {
         self.core.delivery.is_next_waiting() && !self.holds_reports_back()
     }
 
-    /// Reports events that have waited in memory, until reports are held back again.
+    /// Writes the reports for buffered events, in order. Stops at a gap, or when the client's output is full or a
+    /// long resend is under way.
     pub(super) fn report_waiting(
         &mut self,
         now: Nanos,

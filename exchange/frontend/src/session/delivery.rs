@@ -160,7 +160,8 @@ impl ReportDelivery {
             && self.waiting.first_after(self.delivered) == Some(self.delivered.next())
     }
 
-    /// Removes the next event to report, if it is waiting in memory. The caller must handle it.
+    /// Removes the event that follows the last delivered one from the buffer, if it is there. It counts as
+    /// delivered only once the caller passes it to [`ReportDelivery::handle_event`].
     pub(crate) fn take_waiting(&mut self) -> Option<Box<[u8]>> {
         if self.is_next_waiting() { self.waiting.pop() } else { None }
     }

@@ -6,10 +6,12 @@
 use std::collections::VecDeque;
 use wire::ReportSeq;
 
-/// The most bytes of events to keep. Those that do not fit are fetched later.
+/// The most bytes of events to buffer for one session. Further events are fetched from the log when their turn
+/// comes, so the client gets their reports later, but complete and in order.
 pub(super) const MAX_WAITING_BYTES: usize = 8 << 20;
 
-/// Events in the order of their arrival. Their report numbers can have gaps.
+/// A bounded queue of one session's unreported events, oldest first. Events that did not fit leave gaps in the
+/// report numbers, which the gateway fills from the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct WaitingEvents {
     events: VecDeque<(ReportSeq, Box<[u8]>)>,

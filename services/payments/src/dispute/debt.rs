@@ -166,8 +166,9 @@ impl Debtor {
         }
     }
 
-    /// Like [`Debtor::handle`], for an attempt that was planned when the due time was `planned_due`. Money that
-    /// arrives changes the due time. The attempt may have missed that money, so another one follows at once.
+    /// Applies the result of a collection attempt that was planned when the due time was `planned_due`. Every
+    /// credit to the account changes the due time. If it has changed, the attempt may have read the balance
+    /// before that credit, so the next attempt is due at once instead of in an hour.
     pub fn finish_attempt(&mut self, now: Time, planned_due: Option<Time>, input: Input) {
         let may_have_missed_money =
             self.progress.due != planned_due && !matches!(input, Input::Unanswered { .. });

@@ -168,9 +168,8 @@ impl FixSession {
         });
     }
 
-    /// Whether a long resend is under way. New reports are then held back until it
-    /// ends. The client could only queue them until its gap is filled, and they would push messages
-    /// that it still needs out of the outbox.
+    /// Whether a long resend is under way. New reports are held back until it ends. The client could only queue
+    /// them until its gap is filled, and they would push messages that it still needs out of the outbox.
     pub(super) fn has_backlog(&self) -> bool {
         self.session.resend_backlog() > self.max_waiting
             || self.recall.as_ref().is_some_and(|recall| recall.is_long_search())

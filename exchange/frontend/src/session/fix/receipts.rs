@@ -25,7 +25,8 @@ pub(in crate::session) struct Receipts {
 }
 
 impl FixSession {
-    /// Schedules a request for a receipt for the messages so far, unless one is already due.
+    /// Schedules a TestRequest, whose response (the receipt) proves that the client has read the reports sent so
+    /// far. A TestRequest that is already scheduled keeps its time, so that steady trading cannot postpone it.
     #[inline]
     pub(super) fn schedule_receipt(&mut self, now: Nanos) {
         if self.receipts.is_enabled {

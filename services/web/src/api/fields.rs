@@ -42,8 +42,14 @@ pub(crate) struct Fields(Object);
 impl Fields {
     /// Parses the query string of a URL.
     pub(crate) fn of_query(query: Option<&str>) -> Result<Self, Problem> {
+        Self::of_query_where(query, |_| true)
+    }
+
+    /// Parses only those parameters of a query string whose names are wanted.
+    pub(crate) fn of_query_where(query: Option<&str>, is_wanted: fn(&str) -> bool) -> Result<Self, Problem> {
         let mut fields = json_tree::ObjectBuilder::default();
-        for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
+        let parameters = form_urlencoded::parse(query.unwrap_or_default().as_bytes());
+        for (name, value) in parameters.filter(|(name, _)| is_wanted(name)) {
             let repeated = |detail| Problem::new(StatusCode::BAD_REQUEST, Code::RepeatedField, detail);
             fields.add(name.into(), Node::Text(value.into())).map_err(repeated)?;
         }
@@ -226,7 +232,9 @@ impl Fields {
             Some(_) => String::new(),
         };
         let rejected = |why: &str| Problem::rule(name, Code::InvalidTime, format!("{name} {why}"));
-        if let Some(millis) = whole(&text) {
+        if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
+            // A number that overflows is rejected like any other that is too large.
+            let millis = text.parse().unwrap_or(u64::MAX);
             return match millis {
                 0 => Ok(Some(Nanos(0))),
                 _ if MILLIS.contains(&millis) => Ok(Some(Nanos(millis.saturating_mul(Nanos::MILLI.0)))),
@@ -440,6 +448,12 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn a_time_with_too_many_digits_is_implausible_and_not_malformed() {
+        let mut fields = Fields::of_query(Some("at=222215424107537748377731072")).expect("a query");
+        assert_eq!(fields.time("at").expect_err("too large").code, Code::InvalidTime);
     }
 
     #[test]

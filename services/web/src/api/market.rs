@@ -162,7 +162,8 @@ pub(super) async fn instruments(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     // Earlier releases ignored this route's query, so unknown parameters are no error.
-    let with_delisted = includes_delisted(&mut Fields::of_query(query.as_deref()).unwrap_or_default())?;
+    let mut fields = Fields::of_query_where(query.as_deref(), |name| name == "includeDelisted")?;
+    let with_delisted = includes_delisted(&mut fields)?;
     let state = app.state();
     let instruments =
         listed(&state, with_delisted).map(|instrument| Listing::of(instrument, &state)).collect();

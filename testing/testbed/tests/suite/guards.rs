@@ -324,6 +324,10 @@ fn a_bot_retries_a_mass_cancel_elsewhere_and_sees_reasons_and_listed_instruments
         let count = |query: &str| list(&here.get(&format!("/v1/marketdata/{path}{query}")).body, field).len();
         wait::until("AMZN is left out", || count("?includeDelisted=false") + 1 == count(""));
     }
+    let instruments =
+        |query: &str| here.get(&format!("/v1/marketdata/instruments?includeDelisted=false{query}"));
+    assert_eq!(instruments("&unknown=1&unknown=2").body, instruments("").body);
+    assert_eq!(instruments("&includeDelisted=true").body["code"], "repeatedField");
     let overview = venue.operator(1, "anna").get("/admin/v1/overview").body;
     let participants =
         list(&overview, "limits").iter().find(|limit| limit["name"] == "participants").cloned();

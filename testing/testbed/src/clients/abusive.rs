@@ -19,6 +19,9 @@ use std::time::Duration;
 const TURN: Duration = Duration::from_millis(1);
 /// Requests of a batch: below the rate limit of a session. Each is answered with a long list.
 const LIST_REQUESTS_PER_TURN: u64 = 4;
+/// The most requests that the client which reads everything leaves unanswered. Their answers fit into `fix.max_unsent`, so the client is
+/// not logged out when a stalled gateway answers them all at once.
+const MAX_UNANSWERED: u64 = 64;
 /// Bytes that a slow reader reads in a turn: a fraction of the answers.
 const SLOW_BYTES_PER_TURN: usize = 2 << 10;
 /// The receive buffer of the client's socket. Further unread data waits at the gateway.
@@ -31,8 +34,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 /// The first of their session numbers, and the prefix of their CompIDs.
 const FIRST_SESSION: u32 = 500;
 const COMP_ID_PREFIX: &str = "RUDE-";
-/// Instruments that only make the lists long.
-const INSTRUMENTS: std::ops::Range<u32> = 100..200;
+/// Instruments that only make the lists long. A list still fits into one message.
+const INSTRUMENTS: std::ops::Range<u32> = 100..190;
 
 /// The configuration sections for this number of clients: instruments that make lists long, and a lower limit for unsent data, so that a
 /// short run reaches it.
@@ -222,12 +225,18 @@ impl Worker {
     /// Requests lists, and reads at most this number of bytes in a turn.
     fn request_lists(&mut self, bytes_per_turn: usize) -> io::Result<()> {
         self.log_on()?;
-        let Self { session: Some(session), shared, clock, .. } = self else { return Ok(()) };
+        let Self { session: Some(session), behaviour, shared, clock, .. } = self else { return Ok(()) };
         session.stream().set_nonblocking(true)?;
         let mut buffer = vec![0; bytes_per_turn.min(GARBAGE_BYTES)];
+        // The number of received messages once all requests are answered.
+        let mut expected = session.received();
         while !shared.must_stop() {
             let now = clock.now();
             for _ in 0..LIST_REQUESTS_PER_TURN {
+                if *behaviour == Behaviour::Reads && expected >= session.received() + MAX_UNANSWERED {
+                    break;
+                }
+                expected += 1;
                 session.send(now, msg_type::SECURITY_LIST_REQUEST, |fields| {
                     fields.str(tags::SECURITY_REQ_ID, "all");
                     fields.char(tags::SECURITY_LIST_REQUEST_TYPE, '4');

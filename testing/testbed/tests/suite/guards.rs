@@ -295,7 +295,9 @@ fn a_script_sets_bands_keeps_a_halt_repeats_a_deposit_of_shares_and_reads_why_it
 #[test]
 fn a_bot_retries_a_mass_cancel_elsewhere_and_sees_reasons_and_listed_instruments() {
     let venue = Venue::start("");
-    venue.done("trust", json!({}));
+    for web in [1, 2] {
+        assert_eq!(instruct(&venue.operator(web, "anna"), "trust", json!({})).status, 200);
+    }
     let token = venue.create("users:1", &[("USD", "100000")]).1;
     let (here, there) = (venue.customer(1, &token), venue.customer(2, &token));
     let bid = || {

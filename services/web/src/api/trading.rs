@@ -431,7 +431,11 @@ pub(crate) async fn cancel_all(
         return cancelled(orders);
     }
     let scope = if is_remembered { CancelScope::Idempotent } else { scope };
-    cancelled(mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?)
+    let orders = mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?;
+    // Outcomes are matched to requests by their key. If this node lags, the outcome may be that of an earlier
+    // request with the same key and another symbol. The state then has that request, so compare again.
+    find_repeated(app, trader, key.as_ref(), is_same)?;
+    cancelled(orders)
 }
 
 /// Sends a mass cancel, and returns how many orders it has cancelled.

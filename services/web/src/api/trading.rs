@@ -432,8 +432,8 @@ pub(crate) async fn cancel_all(
     }
     let scope = if is_remembered { CancelScope::Idempotent } else { scope };
     let orders = mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?;
-    // Outcomes are matched to requests by their key. If this node lags, the outcome may be that of an earlier
-    // request with the same key and another symbol. The state then has that request, so compare again.
+    // Check again whether the idempotency key was used for another symbol. A lagging node misses that above,
+    // and then mistakes the earlier request's event for this request's result, because their keys are equal.
     find_repeated(app, trader, key.as_ref(), is_same)?;
     cancelled(orders)
 }

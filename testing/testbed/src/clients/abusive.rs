@@ -19,8 +19,8 @@ use std::time::Duration;
 const TURN: Duration = Duration::from_millis(1);
 /// Requests of a batch: below the rate limit of a session. Each is answered with a long list.
 const LIST_REQUESTS_PER_TURN: u64 = 4;
-/// The most requests that the client which reads everything leaves unanswered. Their answers fit into `fix.max_unsent`, so the client is
-/// not logged out when a stalled gateway answers them all at once.
+/// A [`Behaviour::Reads`] client stops sending while this many requests are in flight. Otherwise, a gateway that resumes after a stall
+/// could answer so many at once that it exceeds `fix.max_unsent`, and logs the client out.
 const MAX_UNANSWERED: u64 = 64;
 /// Bytes that a slow reader reads in a turn: a fraction of the answers.
 const SLOW_BYTES_PER_TURN: usize = 2 << 10;
@@ -34,7 +34,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 /// The first of their session numbers, and the prefix of their CompIDs.
 const FIRST_SESSION: u32 = 500;
 const COMP_ID_PREFIX: &str = "RUDE-";
-/// Instruments that only make the lists long. A list still fits into one message.
+/// The ids of instruments that exist only to make each SecurityList large. Keep the total within the 100 that fit into one message,
+/// because the client counts one response for each request.
 const INSTRUMENTS: std::ops::Range<u32> = 100..190;
 
 /// The configuration sections for this number of clients: instruments that make lists long, and a lower limit for unsent data, so that a

@@ -1,6 +1,7 @@
 //! The header of a segment: its first 64 bytes.
 
 use crate::error::HeaderFault;
+use crate::segment::{RECORD_ALIGNMENT, padded_len};
 use crate::{MAX_SEGMENT_LEN, MIN_SEGMENT_LEN};
 use std::fmt;
 use wire::{Chain, Epoch, Position, Seq};
@@ -44,7 +45,7 @@ pub(crate) enum Form {
 
 impl Form {
     /// Appends the record of a message, with its padding. `packed` is its packed form, if the caller has that.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn add_record(self, message: &[u8], packed: Option<&[u8]>, records: &mut Vec<u8>) {
         debug_assert!(packed.is_none_or(|it| packing::message_of(it, &mut Vec::new()) == Ok(message)));
         match (self, packed.filter(|packed| packed.len() < message.len())) {
@@ -52,7 +53,10 @@ impl Form {
             (Self::Packed, Some(packed)) => records.extend_from_slice(packed),
             (Self::Packed, None) => packing::pack(message, records),
         }
-        records.resize(crate::segment::padded_len(records.len()), 0);
+        // Appending a fixed number of zeros is one instruction, whereas `resize` would call `memset`.
+        let end = padded_len(records.len());
+        records.extend_from_slice(&[0; RECORD_ALIGNMENT]);
+        records.truncate(end);
     }
 }
 

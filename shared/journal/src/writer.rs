@@ -341,18 +341,23 @@ impl Journal {
 
     /// Returns the position of record `number`, if it is in the journal or immediately precedes its first
     /// record. For events, only `seq` is set.
+    #[inline]
     #[must_use]
     pub fn position_of(&self, number: u64) -> Option<Position> {
         if number >= self.last.seq.0 {
             return (number == self.last.seq.0).then_some(self.last);
         }
+        let recent = (self.recent.len() as u64).checked_sub(self.next() - number);
+        match recent.filter(|_| number > self.shared.archived()) {
+            Some(at) => Some(self.recent[at as usize]),
+            None => self.stored_position_of(number),
+        }
+    }
+
+    fn stored_position_of(&self, number: u64) -> Option<Position> {
         let before = self.held()[0].before;
         if number == before.seq.0 {
             return Some(before);
-        }
-        let recent = (self.recent.len() as u64).checked_sub(self.next() - number);
-        if let Some(at) = recent.filter(|_| number > before.seq.0) {
-            return Some(self.recent[at as usize]);
         }
         let record = self.record(number)?;
         Some(match self.stream {

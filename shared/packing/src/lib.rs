@@ -6,9 +6,12 @@
 //! ```text
 //!  0  prelude           as in the message, but with the packed length, and with 0x80 added to the version
 //! 16  unpacked length   u16, little-endian
-//! 18  bitmap            a bit for each byte after the message's prelude, lowest bit first: 1 unless it is zero
-//!     values            the bytes whose bit is 1
+//! 18  bitmap            a bit for each word after the message's prelude, lowest bit first: 1 unless it is zero
+//!     words             the words whose bit is 1
 //! ```
+//!
+//! A word is two bytes, and a message of odd length is padded with a zero. A bit for each byte would make orders
+//! and their events 4% shorter, but takes twice as many steps to pack and unpack.
 //!
 //! Each message is packed on its own, and always to the same bytes. A message that would not become shorter
 //! is left as it is. Checksums and hashes cover the unpacked message, so they also detect damage to the
@@ -19,7 +22,7 @@ mod zeros;
 
 use wire::prelude::PRELUDE_LEN;
 use wire::{FrameError, MAX_MESSAGE_LEN};
-use zeros::GROUP_LEN;
+use zeros::{GROUP_LEN, WORD_LEN};
 
 /// Set in the version of a packed message.
 const PACKED: u8 = 0x80;
@@ -41,16 +44,15 @@ pub fn is_packed(stored: &[u8]) -> bool {
 #[inline]
 pub fn pack(message: &[u8], to: &mut Vec<u8>) {
     let start = to.len();
-    if (BITMAP_AT + GROUP_LEN..=MAX_MESSAGE_LEN).contains(&message.len()) {
-        let (prelude, body) = message.split_at(PRELUDE_LEN);
-        to.extend_from_slice(prelude);
-        to.extend_from_slice(&length_field(message.len()));
-        zeros::remove(body, to);
+    if (BITMAP_AT..=MAX_MESSAGE_LEN).contains(&message.len()) {
+        zeros::remove(message, to);
         let packed = &mut to[start..];
         if packed.len() < message.len() {
             let len = length_field(packed.len());
-            packed[LENGTH_AT..][..2].copy_from_slice(&len);
-            packed[VERSION_AT] |= PACKED;
+            let header = &mut packed[..BITMAP_AT];
+            header[LENGTH_AT..][..2].copy_from_slice(&len);
+            header[VERSION_AT] = message[VERSION_AT] | PACKED;
+            header[PRELUDE_LEN..].copy_from_slice(&length_field(message.len()));
             return;
         }
         to.truncate(start);
@@ -68,19 +70,22 @@ pub fn unpack(stored: &[u8], to: &mut Vec<u8>) -> Result<(), FrameError> {
         to.extend_from_slice(stored);
         return Ok(());
     }
-    let malformed = |declared| FrameError::Length { declared, have: stored.len() };
-    let parts = Parts::of(stored).ok_or_else(|| malformed(length_at(stored, LENGTH_AT)))?;
-    let start = to.len();
-    to.extend_from_slice(&parts.prelude());
-    let values = zeros::restore(parts.bitmap, parts.values, to);
-    // Bits after the last byte must be 0, or damage to them would go unnoticed.
-    let unused_bits =
-        parts.bitmap.last().map_or(0, |last| u32::from(*last) >> ((parts.len - 1) % GROUP_LEN + 1));
-    if values != parts.values.len() || unused_bits != 0 || length_at(stored, LENGTH_AT) != stored.len() {
-        to.truncate(start);
-        return Err(malformed(BITMAP_AT + parts.bitmap.len() + values));
+    let (start, declared) = (to.len(), length_at(stored, LENGTH_AT));
+    let malformed = FrameError::Length { declared, have: stored.len() };
+    let Some(len) = unpacked_len(stored).filter(|_| declared == stored.len()) else { return Err(malformed) };
+    if !zeros::restore(stored, groups_of(len), to) {
+        return Err(malformed);
     }
-    to.truncate(start + parts.len);
+    // The spare bits of the bitmap and the padding of the last word must be 0, or damage to them would go
+    // unnoticed.
+    let last_bits = stored[BITMAP_AT + groups_of(len) - 1];
+    let spare_bits = last_bits >> 1 >> ((len - 1) % GROUP_LEN / WORD_LEN);
+    if spare_bits != 0 || !len.is_multiple_of(WORD_LEN) && to[start + len] != 0 {
+        to.truncate(start);
+        return Err(malformed);
+    }
+    to.truncate(start + len);
+    restore_prelude(&mut to[start..][..PRELUDE_LEN], stored, len);
     Ok(())
 }
 
@@ -105,16 +110,14 @@ pub fn message_of<'a>(stored: &'a [u8], buffer: &'a mut Vec<u8>) -> Result<&'a [
 pub fn head(stored: &[u8]) -> [u8; HEAD_LEN] {
     const GROUPS: usize = (HEAD_LEN - PRELUDE_LEN) / GROUP_LEN;
     let mut head = [0; HEAD_LEN];
-    match Parts::of(stored).filter(|_| is_packed(stored)) {
-        Some(parts) => {
-            head[..PRELUDE_LEN].copy_from_slice(&parts.prelude());
-            let bits =
-                parts.bitmap.iter().take(GROUPS).rev().fold(0_u64, |all, bits| all << 8 | u64::from(*bits));
-            let places = std::iter::successors(Some(bits), |bits| Some(bits & bits.wrapping_sub(1)))
-                .take_while(|bits| *bits != 0);
-            for (bits, value) in places.zip(parts.values) {
-                head[PRELUDE_LEN + bits.trailing_zeros() as usize] = *value;
-            }
+    let len = unpacked_len(stored).filter(|_| is_packed(stored));
+    match len.and_then(|len| Some((len, stored[BITMAP_AT..].split_at_checked(groups_of(len))?))) {
+        Some((len, (bitmap, words))) => {
+            let (prelude, body) = head.split_at_mut(PRELUDE_LEN);
+            prelude.copy_from_slice(&stored[..PRELUDE_LEN]);
+            restore_prelude(prelude, stored, len);
+            let bits = bitmap.iter().take(GROUPS).rev().fold(0, |all, bits| all << 8 | u32::from(*bits));
+            zeros::spread(bits, &mut words.as_chunks().0.iter(), body);
         }
         None => match stored.first_chunk() {
             Some(bytes) => head = *bytes,
@@ -124,33 +127,24 @@ pub fn head(stored: &[u8]) -> [u8; HEAD_LEN] {
     head
 }
 
-/// The parts of a packed message.
-struct Parts<'a> {
-    prelude: &'a [u8; PRELUDE_LEN],
-    /// The length of the unpacked message.
-    len: usize,
-    bitmap: &'a [u8],
-    values: &'a [u8],
+/// The length that the packed message `stored` declares for its unpacked form, if a message can have that length.
+#[inline]
+fn unpacked_len(stored: &[u8]) -> Option<usize> {
+    let len = length_at(stored.get(..BITMAP_AT)?, PRELUDE_LEN);
+    (BITMAP_AT..=MAX_MESSAGE_LEN).contains(&len).then_some(len)
 }
 
-impl<'a> Parts<'a> {
-    #[inline]
-    fn of(stored: &'a [u8]) -> Option<Self> {
-        let rest = stored.get(BITMAP_AT..)?;
-        let len =
-            Some(length_at(stored, PRELUDE_LEN)).filter(|len| (BITMAP_AT..=MAX_MESSAGE_LEN).contains(len))?;
-        let (bitmap, values) = rest.split_at_checked((len - PRELUDE_LEN).div_ceil(GROUP_LEN))?;
-        Some(Self { prelude: stored.first_chunk()?, len, bitmap, values })
-    }
+/// The length of the bitmap for a message of `len` bytes.
+#[inline]
+const fn groups_of(len: usize) -> usize {
+    (len - PRELUDE_LEN).div_ceil(GROUP_LEN)
+}
 
-    /// The prelude of the unpacked message.
-    #[inline]
-    fn prelude(&self) -> [u8; PRELUDE_LEN] {
-        let mut prelude = *self.prelude;
-        prelude[LENGTH_AT..][..2].copy_from_slice(&length_field(self.len));
-        prelude[VERSION_AT] &= !PACKED;
-        prelude
-    }
+/// Turns a copy of the prelude of `packed` into the prelude of the unpacked message, which has `len` bytes.
+#[inline]
+fn restore_prelude(prelude: &mut [u8], packed: &[u8], len: usize) {
+    prelude[LENGTH_AT..][..2].copy_from_slice(&length_field(len));
+    prelude[VERSION_AT] = packed[VERSION_AT] & !PACKED;
 }
 
 #[inline]
@@ -194,7 +188,7 @@ mod tests {
     #[test]
     fn the_packed_form_has_the_documented_layout() {
         let message = message(&[0, 7, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9]);
-        let expected = [24, 0, 0x81, 0x83, 9, 0, 0, 0, 0, 0, 0, 0, 35, 0, 0b1000_0010, 0, 0b100, 7, 8, 9];
+        let expected = [26, 0, 0x81, 0x83, 9, 0, 0, 0, 0, 0, 0, 0, 35, 0, 0b1001, 0b10, 0, 7, 0, 8, 9, 0];
         assert_eq!(packed(&message), [&message[..4], &expected].concat());
     }
 

@@ -1,189 +1,218 @@
-//! Removes the zeros from bytes and restores them, in groups of eight bytes with one byte of a bitmap each.
+//! Removes the zero words from a message and restores them, in groups of eight words with one byte of the
+//! bitmap each.
 //!
 //! On x86-64, a group takes one shuffle instruction, whose control bytes come from a table. Other processors
-//! go through the bytes one by one.
+//! go through the words one by one.
 
+use crate::{BITMAP_AT, PRELUDE_LEN};
+
+/// The number of bytes that one bit of the bitmap describes.
+pub(crate) const WORD_LEN: usize = 2;
 /// The number of bytes that one byte of the bitmap describes.
-pub(crate) const GROUP_LEN: usize = 8;
+pub(crate) const GROUP_LEN: usize = 8 * WORD_LEN;
 
-/// Appends the bitmap of `bytes`, which has at least one whole group, and then its nonzero bytes.
+/// Appends the prelude of `message`, two bytes for its length, its bitmap and its nonzero words. The caller
+/// corrects the first two of these parts.
+///
+/// # Panics
+/// If `message` is shorter than a prelude.
 #[inline]
-pub(crate) fn remove(bytes: &[u8], to: &mut Vec<u8>) {
+pub(crate) fn remove(message: &[u8], to: &mut Vec<u8>) {
     #[cfg(target_arch = "x86_64")]
     if shuffles::is_supported() {
         // SAFETY: the processor has the features that the function was compiled for.
-        return unsafe { shuffles::remove(bytes, to) };
+        return unsafe { shuffles::remove(message, to) };
     }
-    remove_portably(bytes, to);
+    remove_portably(message, to);
 }
 
-/// Appends a group for each byte of the bitmap. Returns how many values the bitmap asks for. If `values` has fewer,
-/// the last groups are unspecified.
+/// Appends the prelude of `packed`, and then a group for each of the `groups` bytes of its bitmap. Returns
+/// false, and appends nothing, unless the words that the bitmap asks for end exactly where `packed` does.
 #[inline]
-pub(crate) fn restore(bitmap: &[u8], values: &[u8], to: &mut Vec<u8>) -> usize {
+pub(crate) fn restore(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
     #[cfg(target_arch = "x86_64")]
     if shuffles::is_supported() {
         // SAFETY: the processor has the features that the function was compiled for.
-        return unsafe { shuffles::restore(bitmap, values, to) };
+        return unsafe { shuffles::restore(packed, groups, to) };
     }
-    restore_portably(bitmap, values, to)
+    restore_portably(packed, groups, to)
 }
 
-fn remove_portably(bytes: &[u8], to: &mut Vec<u8>) {
-    let bits = |group: &[u8]| group.iter().rev().fold(0, |bits, byte| bits << 1 | u8::from(*byte != 0));
-    to.extend(bytes.chunks(GROUP_LEN).map(bits));
-    to.extend(bytes.iter().filter(|byte| **byte != 0));
+fn remove_portably(message: &[u8], to: &mut Vec<u8>) {
+    let (prelude, body) = message.split_at(PRELUDE_LEN);
+    let word_of = |bytes: &[u8]| [bytes[0], bytes.get(1).copied().unwrap_or(0)];
+    let bits_of = |group: &[u8]| {
+        group
+            .chunks(WORD_LEN)
+            .rev()
+            .fold(0, |bits, word| bits << 1 | u8::from(word_of(word) != [0; WORD_LEN]))
+    };
+    to.extend_from_slice(prelude);
+    to.extend_from_slice(&[0; BITMAP_AT - PRELUDE_LEN]);
+    to.extend(body.chunks(GROUP_LEN).map(bits_of));
+    to.extend(body.chunks(WORD_LEN).map(word_of).filter(|word| *word != [0; WORD_LEN]).flatten());
 }
 
-fn restore_portably(bitmap: &[u8], values: &[u8], to: &mut Vec<u8>) -> usize {
-    let mut count = 0;
-    for bits in bitmap {
-        to.extend((0..GROUP_LEN).map(|at| {
-            let bit = bits >> at & 1;
-            count += usize::from(bit);
-            bit * values.get(count.wrapping_sub(1)).copied().unwrap_or(0)
-        }));
+fn restore_portably(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
+    let Some((bitmap, words)) = packed.get(BITMAP_AT..).and_then(|rest| rest.split_at_checked(groups)) else {
+        return false;
+    };
+    if WORD_LEN * bitmap.iter().map(|bits| bits.count_ones() as usize).sum::<usize>() != words.len() {
+        return false;
     }
-    count
+    to.extend_from_slice(&packed[..PRELUDE_LEN]);
+    let start = to.len();
+    to.resize(start + groups * GROUP_LEN, 0);
+    let mut words = words.as_chunks().0.iter();
+    for (bits, group) in bitmap.iter().zip(to[start..].chunks_exact_mut(GROUP_LEN)) {
+        spread((*bits).into(), &mut words, group);
+    }
+    true
 }
 
+/// Writes the next of `words` into `zeros` for each bit that is set in `bits`.
+#[inline]
+pub(crate) fn spread<'a>(
+    mut bits: u32,
+    words: &mut impl Iterator<Item = &'a [u8; WORD_LEN]>,
+    zeros: &mut [u8],
+) {
+    while bits != 0
+        && let Some(word) = words.next()
+    {
+        zeros.as_chunks_mut().0[bits.trailing_zeros() as usize] = *word;
+        bits &= bits - 1;
+    }
+}
+
+// Every message passes through this module several times. Bounds checks and zeroing the capacity first made
+// packing twice as slow.
 #[cfg(target_arch = "x86_64")]
 mod shuffles {
-    use super::GROUP_LEN;
+    use super::{BITMAP_AT, GROUP_LEN, PRELUDE_LEN, WORD_LEN};
     use std::arch::x86_64::{
-        __m128i, _mm_cmpeq_epi8, _mm_cvtsi64_si128, _mm_loadu_si128, _mm_movemask_epi8, _mm_setzero_si128,
-        _mm_shuffle_epi8, _mm_storel_epi64, _mm_unpackhi_epi64,
+        __m128i, _mm_cmpeq_epi16, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16, _mm_setzero_si128,
+        _mm_shuffle_epi8, _mm_storeu_si128,
     };
 
     /// A control byte for which the shuffle writes a zero.
     const ZERO: u8 = 0x80;
 
-    /// For each byte of a bitmap, the control bytes that compact a group, and those that spread it.
-    static CONTROLS: [[u64; 256]; 2] = {
-        let mut controls = [[0; 256]; 2];
+    /// The control bytes of the shuffles, by byte of the bitmap.
+    #[repr(align(64))]
+    struct Controls {
+        /// Moves a group's nonzero words to the start of the vector.
+        compacting: [[u8; GROUP_LEN]; 256],
+        /// Spreads the words at the *end* of the vector over a group. A load that ends with a group's last
+        /// word never reads beyond the packed message, so the last groups need no special case.
+        spreading: [[u8; GROUP_LEN]; 256],
+    }
+
+    static CONTROLS: Controls = {
+        let mut all = Controls { compacting: [[ZERO; GROUP_LEN]; 256], spreading: [[ZERO; GROUP_LEN]; 256] };
         let mut bits = 0;
-        while bits < 256 {
-            let (mut compacting, mut spreading) = ([ZERO; GROUP_LEN], [ZERO; GROUP_LEN]);
+        while bits < 256_usize {
+            let unused = GROUP_LEN - WORD_LEN * bits.count_ones() as usize;
             let (mut at, mut count) = (0, 0);
             while at < GROUP_LEN {
-                if bits >> at & 1 == 1 {
-                    (compacting[count], spreading[at]) = (at as u8, count as u8);
+                if bits >> (at / WORD_LEN) & 1 == 1 {
+                    all.compacting[bits][count] = at as u8;
+                    all.spreading[bits][at] = (unused + count) as u8;
                     count += 1;
                 }
                 at += 1;
             }
-            (controls[0][bits], controls[1][bits]) =
-                (u64::from_le_bytes(compacting), u64::from_le_bytes(spreading));
             bits += 1;
         }
-        controls
+        all
     };
+
+    /// The control bytes that start at offset `n` drop the first `n` bytes of a vector, and append zeros.
+    static DROPPING: [u8; 2 * GROUP_LEN] = {
+        let (mut control, mut at) = ([ZERO; 2 * GROUP_LEN], 0);
+        while at < GROUP_LEN {
+            control[at] = at as u8;
+            at += 1;
+        }
+        control
+    };
+
+    const _: () = assert!(PRELUDE_LEN == GROUP_LEN, "a prelude is one vector");
 
     #[inline]
     pub(super) fn is_supported() -> bool {
         is_x86_feature_detected!("ssse3") && is_x86_feature_detected!("popcnt")
     }
 
-    /// The last eight bytes as a little-endian number. If there are fewer, the lowest bytes are zeros.
     #[inline(always)]
-    fn last_group(bytes: &[u8]) -> u64 {
-        match bytes.last_chunk() {
-            Some(last) => u64::from_le_bytes(*last),
-            None => bytes.iter().fold(0, |group, byte| group >> 8 | u64::from(*byte) << 56),
-        }
+    fn load(bytes: &[u8; GROUP_LEN]) -> __m128i {
+        // SAFETY: the array has the length of a vector, and the instruction needs no alignment.
+        unsafe { _mm_loadu_si128(bytes.as_ptr().cast()) }
     }
 
-    /// Shuffles the low half of `group`, and stores the result.
-    ///
-    /// # Safety
-    /// `to` must be valid for a write of eight bytes.
-    #[inline]
-    #[target_feature(enable = "ssse3")]
-    unsafe fn store(to: *mut u8, group: __m128i, control: u64) {
-        // SAFETY: the caller vouches for the room, and the instruction needs no alignment.
-        unsafe {
-            _mm_storel_epi64(to.cast(), _mm_shuffle_epi8(group, _mm_cvtsi64_si128(control.cast_signed())));
-        }
-    }
-
-    #[inline]
-    #[target_feature(enable = "ssse3")]
-    fn bits_of(bytes: __m128i) -> [u8; 2] {
-        (!_mm_movemask_epi8(_mm_cmpeq_epi8(bytes, _mm_setzero_si128())) as u16).to_le_bytes()
-    }
-
-    // Every message passes through these two functions several times. Bounds checks and zeroing the room first made
-    // packing twice as slow.
     #[target_feature(enable = "ssse3,popcnt")]
-    pub(super) fn remove(bytes: &[u8], to: &mut Vec<u8>) {
-        let groups = bytes.len().div_ceil(GROUP_LEN);
-        to.reserve(groups * (1 + GROUP_LEN));
-        let (pairs, rest) = bytes.as_chunks::<{ 2 * GROUP_LEN }>();
-        let (whole, rest) = rest.as_chunks::<GROUP_LEN>();
-        // SAFETY: each group writes one byte of the bitmap, and eight bytes at `values`, which has advanced by at
-        // most eight for each earlier group. That is within the reserved room, and everything before `values` has
-        // been written at the end. Each load reads the 16 bytes of one chunk.
+    pub(super) fn remove(message: &[u8], to: &mut Vec<u8>) {
+        let (Some((prelude, body)), Some(last)) = (message.split_first_chunk(), message.last_chunk()) else {
+            panic!("a message has a prelude");
+        };
+        let (whole, partial) = body.as_chunks::<GROUP_LEN>();
+        let groups = body.len().div_ceil(GROUP_LEN);
+        to.reserve(BITMAP_AT + groups * (1 + GROUP_LEN));
+        // SAFETY: each group writes one byte of the bitmap, and a vector at `words`, which has advanced by at most
+        // a vector for each earlier group. That is within the reserved capacity, and everything before `words` has
+        // been written at the end.
         unsafe {
-            let mut bitmap = to.as_mut_ptr().add(to.len());
-            let mut values = bitmap.add(groups);
-            macro_rules! add {
-                ($group:expr, $bits:expr) => {
-                    bitmap.write($bits);
-                    store(values, $group, CONTROLS[0][usize::from($bits)]);
-                    (bitmap, values) = (bitmap.add(1), values.add($bits.count_ones() as usize));
-                };
+            let start = to.as_mut_ptr().add(to.len());
+            _mm_storeu_si128(start.cast(), load(prelude));
+            start.add(PRELUDE_LEN).write_bytes(0, BITMAP_AT - PRELUDE_LEN);
+            let (mut bitmap, mut words) = (start.add(BITMAP_AT), start.add(BITMAP_AT + groups));
+            let mut add = |group: __m128i| {
+                let zeros = _mm_cmpeq_epi16(group, _mm_setzero_si128());
+                let bits = !_mm_movemask_epi8(_mm_packs_epi16(zeros, zeros)) as u8;
+                bitmap.write(bits);
+                let control = load(&CONTROLS.compacting[usize::from(bits)]);
+                _mm_storeu_si128(words.cast(), _mm_shuffle_epi8(group, control));
+                (bitmap, words) = (bitmap.add(1), words.add(WORD_LEN * bits.count_ones() as usize));
+            };
+            for group in whole {
+                add(load(group));
             }
-            for pair in pairs {
-                let pair = _mm_loadu_si128(pair.as_ptr().cast());
-                let [low, high] = bits_of(pair);
-                add!(pair, low);
-                add!(_mm_unpackhi_epi64(pair, pair), high);
+            if !partial.is_empty() {
+                let control = DROPPING[GROUP_LEN - partial.len()..].first_chunk().expect("a vector remains");
+                add(_mm_shuffle_epi8(load(last), load(control)));
             }
-            let partial = (!rest.is_empty()).then(|| last_group(bytes) >> (8 * (GROUP_LEN - rest.len())));
-            for group in
-                [whole.first().map(|group| u64::from_le_bytes(*group)), partial].into_iter().flatten()
-            {
-                let group = _mm_cvtsi64_si128(group.cast_signed());
-                let [bits, _] = bits_of(group);
-                add!(group, bits);
-            }
-            to.set_len(values.offset_from_unsigned(to.as_ptr()));
+            to.set_len(words.offset_from_unsigned(to.as_ptr()));
         }
     }
 
     #[target_feature(enable = "ssse3,popcnt")]
-    pub(super) fn restore(bitmap: &[u8], values: &[u8], to: &mut Vec<u8>) -> usize {
-        to.reserve(bitmap.len() * GROUP_LEN);
-        let (last, mut count) = (last_group(values), 0_usize);
-        // SAFETY: each byte of the bitmap writes one group of the reserved room. A load begins at least eight bytes
-        // before the end of `values`.
+    pub(super) fn restore(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
+        let mut end = BITMAP_AT + groups;
+        let (Some(prelude), Some(bitmap)) = (packed.first_chunk(), packed.get(BITMAP_AT..end)) else {
+            return false;
+        };
+        let len = PRELUDE_LEN + groups * GROUP_LEN;
+        to.reserve(len);
+        // SAFETY: the prelude and each byte of the bitmap write one vector of the reserved capacity. Each load ends
+        // at `end`, which is more than a vector from the start of `packed`, and has been compared with its length.
         unsafe {
             let mut next = to.as_mut_ptr().add(to.len());
-            macro_rules! add {
-                ($group:expr, $bits:expr) => {
-                    store(next, _mm_cvtsi64_si128($group.cast_signed()), CONTROLS[1][usize::from($bits)]);
-                    (next, count) = (next.add(GROUP_LEN), count.wrapping_add($bits.count_ones() as usize));
-                };
+            _mm_storeu_si128(next.cast(), load(prelude));
+            for bits in bitmap {
+                end = end.wrapping_add(WORD_LEN * bits.count_ones() as usize);
+                if end > packed.len() {
+                    return false;
+                }
+                let words = _mm_loadu_si128(packed.as_ptr().add(end).sub(GROUP_LEN).cast());
+                let control = load(&CONTROLS.spreading[usize::from(*bits)]);
+                next = next.add(GROUP_LEN);
+                _mm_storeu_si128(next.cast(), _mm_shuffle_epi8(words, control));
             }
-            let (mut rest, load) = (bitmap, |at| values.as_ptr().add(at).cast::<u64>().read_unaligned());
-            while let [first, second, later @ ..] = rest
-                && count.wrapping_add(2 * GROUP_LEN) <= values.len()
-            {
-                add!(load(count), *first);
-                add!(load(count), *second);
-                rest = later;
+            if end == packed.len() {
+                to.set_len(to.len() + len);
             }
-            for &bits in rest {
-                let group = match count.wrapping_add(GROUP_LEN).checked_sub(values.len()) {
-                    None => load(count),
-                    // At most a group of values remain, which are the highest bytes of `last`.
-                    Some(missing) => last.wrapping_shr((missing as u32).wrapping_mul(8)),
-                };
-                add!(group, bits);
-            }
-            to.set_len(next.offset_from_unsigned(to.as_ptr()));
         }
-        count
+        end == packed.len()
     }
 }
 
@@ -195,19 +224,20 @@ mod tests {
     proptest! {
         #[test]
         fn processors_with_and_without_shuffles_get_the_same_bytes(
-            bytes in prop::collection::vec(prop_oneof![2 => Just(0), 1 => any::<u8>()], GROUP_LEN..200),
+            mut message in prop::collection::vec(prop_oneof![3 => Just(0), 1 => any::<u8>()], PRELUDE_LEN..200),
         ) {
             let (mut fast, mut portable) = (vec![7], vec![7]);
-            remove(&bytes, &mut fast);
-            remove_portably(&bytes, &mut portable);
+            remove(&message, &mut fast);
+            remove_portably(&message, &mut portable);
             prop_assert_eq!(&fast, &portable);
-            let (bitmap, values) = fast[1..].split_at(bytes.len().div_ceil(GROUP_LEN));
-            prop_assert!(bytes.iter().enumerate().all(|(at, byte)| (bitmap[at / 8] >> (at % 8) & 1 == 1) == (*byte != 0)));
+            let (packed, groups) = (&fast[1..], (message.len() - PRELUDE_LEN).div_ceil(GROUP_LEN));
+            message.resize(PRELUDE_LEN + groups * GROUP_LEN, 0);
             for restore in [restore, restore_portably] {
                 let mut restored = vec![7];
-                prop_assert_eq!(restore(bitmap, values, &mut restored), values.len());
-                prop_assert_eq!(&restored[1..=bytes.len()], &bytes[..]);
-                prop_assert_eq!(restore(bitmap, &values[..values.len() / 2], &mut restored), values.len());
+                prop_assert!((0..packed.len()).all(|len| !restore(&packed[..len], groups, &mut restored)));
+                prop_assert!(!restore(&[packed, &[1, 1]].concat(), groups, &mut restored));
+                prop_assert!(restore(packed, groups, &mut restored));
+                prop_assert_eq!(&restored[1..], &message[..]);
             }
         }
     }

@@ -153,13 +153,14 @@ fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
     let (prelude, rest) = packed.split_at_checked(prelude::PRELUDE_LEN)?;
     let (length, rest) = rest.split_first_chunk::<2>()?;
     let body_len = usize::from(u16::from_le_bytes(*length)).checked_sub(prelude::PRELUDE_LEN)?;
-    let (bitmap, values) = rest.split_at_checked(body_len.div_ceil(8))?;
+    let (bitmap, values) = rest.split_at_checked(body_len.div_ceil(16))?;
     let (mut message, mut values) = (prelude.to_vec(), values.iter());
     message[4..6].copy_from_slice(length);
     message[7] &= !PACKED;
-    for at in 0..body_len {
-        message.push(if bitmap[at / 8] >> (at % 8) & 1 == 1 { *values.next()? } else { 0 });
+    for word in (0..body_len.next_multiple_of(2)).map(|at| at / 2) {
+        message.push(if bitmap[word / 8] >> (word % 8) & 1 == 1 { *values.next()? } else { 0 });
     }
+    message.truncate(prelude::PRELUDE_LEN + body_len);
     (values.next().is_none() && message.len() <= MAX_MESSAGE_LEN).then_some(message)
 }
 

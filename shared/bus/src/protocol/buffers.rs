@@ -226,7 +226,7 @@ impl FrameSlots {
     }
 
     /// Removes the frame in a slot, and sets the length of the next one.
-    #[inline]
+    #[inline(always)]
     fn set_len(&mut self, slot: usize, len: u16) {
         let replaced = usize::from(std::mem::replace(&mut self.lens[slot], len));
         if replaced > MAX_FRAME_LEN {
@@ -234,12 +234,12 @@ impl FrameSlots {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {
         Some(self.frame(self.slot(number))).filter(|frame| !frame.is_empty())
     }
 
-    #[inline]
+    #[inline(always)]
     fn frame(&self, slot: usize) -> &[u8] {
         match usize::from(self.lens[slot]) {
             len @ ..=MAX_FRAME_LEN => &self.bytes[slot * MAX_FRAME_LEN..][..len],

@@ -37,7 +37,10 @@ impl LongFrames {
         self.bytes
     }
 
+    // `insert`, `remove` and `get` are not inlined, so that the callers' code for ordinary frames stays short.
+
     /// Stores the frame of a slot that has none.
+    #[inline(never)]
     pub(super) fn insert(&mut self, slot: usize, frame: &[u8]) {
         if self.chunks.get(self.active).is_none_or(|chunk| chunk.bytes.len() + frame.len() > CHUNK_LEN) {
             self.active = self.empty.pop().unwrap_or_else(|| {
@@ -56,6 +59,7 @@ impl LongFrames {
         self.bytes += frame.len();
     }
 
+    #[inline(never)]
     pub(super) fn remove(&mut self, slot: usize, len: usize) {
         let at = self.places[slot].0 as usize;
         let chunk = &mut self.chunks[at];
@@ -73,7 +77,7 @@ impl LongFrames {
         }
     }
 
-    #[inline]
+    #[inline(never)]
     pub(super) fn get(&self, slot: usize, len: usize) -> &[u8] {
         let (chunk, offset) = self.places[slot];
         &self.chunks[chunk as usize].bytes[offset as usize..][..len]

@@ -53,7 +53,8 @@ impl Form {
             (Self::Packed, Some(packed)) => records.extend_from_slice(packed),
             (Self::Packed, None) => packing::pack(message, records),
         }
-        // Appending a fixed number of zeros is one instruction, whereas `resize` would call `memset`.
+        // Pad the record by appending eight zeros and truncating the excess. That compiles to a single store,
+        // whereas `resize` would call `memset` for every record.
         let end = padded_len(records.len());
         records.extend_from_slice(&[0; RECORD_ALIGNMENT]);
         records.truncate(end);

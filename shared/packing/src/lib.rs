@@ -10,8 +10,9 @@
 //!     words             the words whose bit is 1
 //! ```
 //!
-//! A word is two bytes, and a message of odd length is padded with a zero. A bit for each byte would make orders
-//! and their events 4% shorter, but takes twice as many steps to pack and unpack.
+//! A *word* is two bytes. If a message has an odd length, a zero byte completes its last word. The bitmap
+//! describes words rather than single bytes, because that halves the loop iterations of packing and
+//! unpacking. In exchange, packed orders and events are about 4% longer.
 //!
 //! Each message is packed on its own, and always to the same bytes. A message that would not become shorter
 //! is left as it is. Checksums and hashes cover the unpacked message, so they also detect damage to the
@@ -76,8 +77,8 @@ pub fn unpack(stored: &[u8], to: &mut Vec<u8>) -> Result<(), FrameError> {
     if !zeros::restore(stored, groups_of(len), to) {
         return Err(malformed);
     }
-    // The spare bits of the bitmap and the padding of the last word must be 0, or damage to them would go
-    // unnoticed.
+    // Reject the message if an unused bit of the bitmap is set, or the byte that pads an odd length is not
+    // zero. Neither is part of the unpacked message, so its checksum would not reveal that corruption.
     let last_bits = stored[BITMAP_AT + groups_of(len) - 1];
     let spare_bits = last_bits >> 1 >> ((len - 1) % GROUP_LEN / WORD_LEN);
     if spare_bits != 0 || !len.is_multiple_of(WORD_LEN) && to[start + len] != 0 {

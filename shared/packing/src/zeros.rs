@@ -1,5 +1,6 @@
-//! Removes the zero words from a message and restores them, in groups of eight words with one byte of the
-//! bitmap each.
+//! The inner loops of packing and unpacking. A message's body is divided into 16-byte *groups* of eight two-
+//! byte words. Packing drops the words that are zero, and records which words it kept in one bitmap byte per
+//! group.
 //!
 //! On x86-64, a group takes one shuffle instruction, whose control bytes come from a table. Other processors
 //! go through the words one by one.
@@ -11,8 +12,8 @@ pub(crate) const WORD_LEN: usize = 2;
 /// The number of bytes that one byte of the bitmap describes.
 pub(crate) const GROUP_LEN: usize = 8 * WORD_LEN;
 
-/// Appends the prelude of `message`, two bytes for its length, its bitmap and its nonzero words. The caller
-/// corrects the first two of these parts.
+/// Appends the packed form of `message`, with an unfinished header: the prelude is copied unchanged, and the
+/// field for the unpacked length is zero. The caller must fill in both lengths and the packed flag.
 ///
 /// # Panics
 /// If `message` is shorter than a prelude.
@@ -26,8 +27,9 @@ pub(crate) fn remove(message: &[u8], to: &mut Vec<u8>) {
     remove_portably(message, to);
 }
 
-/// Appends the prelude of `packed`, and then a group for each of the `groups` bytes of its bitmap. Returns
-/// false, and appends nothing, unless the words that the bitmap asks for end exactly where `packed` does.
+/// Appends the unchanged prelude of `packed` and its unpacked body, padded to `groups` whole groups. `groups`
+/// is also the length of the bitmap in bytes. Returns false, and appends nothing, if the number of set bits
+/// differs from the number of stored words.
 #[inline]
 pub(crate) fn restore(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
     #[cfg(target_arch = "x86_64")]
@@ -70,7 +72,8 @@ fn restore_portably(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
     true
 }
 
-/// Writes the next of `words` into `zeros` for each bit that is set in `bits`.
+/// Puts stored words back in their places. For each bit `n` that is set in `bits`, lowest first, takes one
+/// word from `words` and writes it to word `n` of the zero-filled buffer `zeros`.
 #[inline]
 pub(crate) fn spread<'a>(
     mut bits: u32,
@@ -146,7 +149,7 @@ mod shuffles {
 
     #[inline(always)]
     fn load(bytes: &[u8; GROUP_LEN]) -> __m128i {
-        // SAFETY: the array has the length of a vector, and the instruction needs no alignment.
+        // SAFETY: the load reads 16 bytes, which is the length of `bytes`, and needs no alignment.
         unsafe { _mm_loadu_si128(bytes.as_ptr().cast()) }
     }
 
@@ -158,9 +161,10 @@ mod shuffles {
         let (whole, partial) = body.as_chunks::<GROUP_LEN>();
         let groups = body.len().div_ceil(GROUP_LEN);
         to.reserve(BITMAP_AT + groups * (1 + GROUP_LEN));
-        // SAFETY: each group writes one byte of the bitmap, and a vector at `words`, which has advanced by at most
-        // a vector for each earlier group. That is within the reserved capacity, and everything before `words` has
-        // been written at the end.
+        // SAFETY: the capacity reserved above holds the header, one bitmap byte per group and 16 bytes per
+        // group. Each call of `add` stores 16 bytes at `words`, and then advances `words` by at most 16, so
+        // all stores stay within that capacity. When `set_len` runs, every byte before `words` has been
+        // initialized.
         unsafe {
             let start = to.as_mut_ptr().add(to.len());
             _mm_storeu_si128(start.cast(), load(prelude));
@@ -193,8 +197,10 @@ mod shuffles {
         };
         let len = PRELUDE_LEN + groups * GROUP_LEN;
         to.reserve(len);
-        // SAFETY: the prelude and each byte of the bitmap write one vector of the reserved capacity. Each load ends
-        // at `end`, which is more than a vector from the start of `packed`, and has been compared with its length.
+        // SAFETY: the loop stores 16 bytes per group after the 16-byte prelude, which initializes exactly the
+        // `len` bytes reserved above. Each load reads `packed[end - 16..end]`. That range is in bounds,
+        // because `end` is at least `BITMAP_AT` (18), and the loop returns first if `end` exceeds
+        // `packed.len()`.
         unsafe {
             let mut next = to.as_mut_ptr().add(to.len());
             _mm_storeu_si128(next.cast(), load(prelude));

@@ -17,7 +17,7 @@ use wire::quotes::QuoteEntry;
 use wire::{AnyCommand, AttachmentKind, Command, Event, ExtraCommand, Frame, FrameError, Rules};
 
 /// The newest rules version that this build supports.
-pub const KNOWN_RULES: Rules = Rules(9);
+pub const KNOWN_RULES: Rules = Rules(10);
 
 /// The schema of the exchange.
 #[derive(Clone, Copy, Debug)]

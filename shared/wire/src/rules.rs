@@ -239,4 +239,12 @@ behaviours! {
     packs_messages since 9;
     /// A limit order can have a stop-loss, and a stop order can trail the price.
     has_stop_conditions since 9;
+
+    /// Gateways and loggers can take events from the engine of their own process, and journals store events
+    /// without the name and term of that engine.
+    has_local_events since 10;
+    /// A gateway puts several short requests into one frame. Earlier releases cannot read such a frame.
+    shares_frames since 10;
+    /// The gateways' index of ids appends ascending ids, in files that earlier releases cannot read.
+    appends_ids since 10;
 }

@@ -45,9 +45,9 @@ pub struct EventHeader {
     pub outbound: Outbound,
     /// The epoch in which the event was published.
     pub spoken_in: Epoch,
-    /// The term of the engine that published it.
+    /// The term of the engine that published it; 0 if the event [names no engine](EventHeader::is_unnamed).
     pub term: Term,
-    /// The engine that published the event.
+    /// The engine that published the event; 0 if it [names no engine](EventHeader::is_unnamed).
     pub speaker: NodeId,
     /// Byte 0 holds flags (see [`EventHeader::is_last_report`]) and byte 1 holds
     /// [`EventHeader::remaining_parts`]. The rest is zero.
@@ -76,6 +76,9 @@ const LAST_REPORT: u8 = 1;
 /// Flag in `reserved[0]`: more events from the same command follow. The digests that engines compare do not
 /// cover this flag.
 const CONTINUED: u8 = 2;
+/// Flag in `reserved[0]`: journals store this event without its engine's name and term. Every engine sets it on
+/// the same events, so all journals store the same bytes without having to know the active rules.
+const STORED_UNNAMED: u8 = 4;
 
 impl EventHeader {
     /// Whether this is the command's last event for the session that sent the command. Engines from earlier
@@ -90,6 +93,20 @@ impl EventHeader {
     #[must_use]
     pub fn is_continued(&self) -> bool {
         self.reserved[0] & CONTINUED != 0
+    }
+
+    /// Whether journals store this event without its engine's name and term. Since rules version 10.
+    #[inline]
+    #[must_use]
+    pub fn is_stored_unnamed(&self) -> bool {
+        self.reserved[0] & STORED_UNNAMED != 0
+    }
+
+    /// Whether the event names no engine, because it comes from a journal or from a replay of the log.
+    #[inline]
+    #[must_use]
+    pub fn is_unnamed(&self) -> bool {
+        NodeId(0) == { self.speaker }
     }
 
     /// A compact event packs several transfers under one event number, and readers expand it into one
@@ -318,6 +335,17 @@ pub fn mark_last_report(bytes: &mut [u8]) {
 pub fn mark_continued(bytes: &mut [u8]) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.reserved[0] |= CONTINUED;
+}
+
+/// Flags an event as one that journals store [without its engine](EventHeader::is_stored_unnamed). Call
+/// [`set_publisher`] afterwards to write the checksum.
+///
+/// # Panics
+/// If `bytes` is shorter than a header.
+#[inline]
+pub fn mark_stored_unnamed(bytes: &mut [u8]) {
+    let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
+    header.reserved[0] |= STORED_UNNAMED;
 }
 
 /// The engine that publishes an event.

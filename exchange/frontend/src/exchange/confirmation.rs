@@ -1,9 +1,9 @@
 //! Decides which delivered events may be added to the used-id index.
 //!
 //! Clients get each event from whichever engine publishes it first. Index entries are permanent, however, so
-//! the index is stricter. It accepts the events of the hot (leading) engine immediately. Events from the
-//! successor (the standby engine) are accepted only once they are confirmed, which means that another engine
-//! has computed the same state digest. This module does no I/O.
+//! the index is stricter. It accepts the events of the hot (leading) engine immediately. Events from any
+//! other engine, such as its successor or the engine of the gateway's process, are accepted only once they are
+//! confirmed, which means that another engine has computed the same state digest. This module does no I/O.
 
 use cluster::{HotEngine, Message, Role};
 use std::collections::BTreeMap;
@@ -47,7 +47,8 @@ impl Confirmations {
     /// Records that the gateway delivered an event from `engine`, caused by the command `cause`. Returns true
     /// if it is that engine's first event to await confirmation, which may lower [`Confirmations::limit`].
     pub(crate) fn handle_event(&mut self, engine: NodeId, term: Term, cause: Seq) -> bool {
-        if self.hot.is_some_and(|hot| hot.engine == engine) {
+        // An event without an engine's name was retransmitted from a journal, which stores only trusted events.
+        if engine == NodeId(0) || self.hot.is_some_and(|hot| hot.engine == engine) {
             return false;
         }
         let engine = self.engines.entry(engine).or_default();
@@ -170,6 +171,15 @@ mod tests {
         assert_eq!(known.limit(), ALL);
         assert!(!known.handle_event(FIRST, Term(1), Seq(13)), "it was hot when it sent this");
         assert!(known.handle_event(FIRST, Term(2), Seq(14)), "the former one is not hot any more");
+    }
+
+    #[test]
+    fn an_event_from_a_journal_needs_no_confirmation_and_confirms_no_other() {
+        let mut known = waiting();
+        assert!(!known.handle_event(NodeId(0), Term(0), Seq(13)));
+        assert_eq!(known.limit(), Seq(10));
+        assert!(!known.handle_message(Nanos(0), SECOND, &confirmed(7, 12)));
+        assert_eq!(known.limit(), ALL);
     }
 
     #[test]

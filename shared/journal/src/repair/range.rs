@@ -125,13 +125,12 @@ impl DamagedRange {
 /// An event's header names the engine that published it, and another logger may have received the same event
 /// from a different engine. Its copy would then not match the stored hash (seal) of our segment. This
 /// overwrites those header fields in each fetched event with the values from a neighbouring intact event in
-/// the local journal.
+/// the local journal. Since rules version 10 no journal stores those fields, and the copies are equal.
 fn take_publishers(events: &mut Records, own: &Records) {
     for (number, event) in events {
         let neighbour = own.range(..*number).next_back().or_else(|| own.range(*number..).next());
-        if let (Some(Ok(neighbour)), Ok(_)) =
-            (neighbour.map(|(_, bytes)| Event::read(bytes)), Event::read(event))
-        {
+        let is_named = Event::read(event).is_ok_and(|event| !event.header().is_stored_unnamed());
+        if is_named && let Some(Ok(neighbour)) = neighbour.map(|(_, bytes)| Event::read(bytes)) {
             let header = neighbour.header();
             set_publisher(
                 event,

@@ -7,6 +7,7 @@ use crate::batch::Transmit;
 use crate::bundle::Bundling;
 use crate::frame_batch::{TakeBatch, singly};
 use crate::gap::Delivery;
+use crate::multicast_request::MulticastRequest;
 use crate::publisher::PublisherStats;
 use crate::receiver::ReceiverStats;
 use crate::session::Session;
@@ -83,6 +84,12 @@ pub trait Publication {
     /// Resends all frames from `number` on that are still retained.
     fn resend_from(&mut self, number: u64);
 
+    /// Takes the readers' requests for the multicast that `do_work` has received since the previous call, as
+    /// one. The caller decides whether to unmute the publication.
+    fn take_multicast_request(&mut self) -> Option<MulticastRequest> {
+        None
+    }
+
     /// Marks the frames below this number as no longer needed.
     fn release_below(&mut self, number: u64);
 
@@ -142,6 +149,15 @@ pub trait Subscription {
     /// Restricts an event stream to one engine. Other engines' events on the group are ignored, and
     /// retransmit requests go only to the configured repair sources.
     fn follow_only(&mut self, _engine: NodeId) {}
+
+    /// Asks the publisher at `publisher` to multicast the stream, and to resend it from `resend_from` on. The
+    /// request can get lost. Transports whose publishers always multicast ignore it.
+    ///
+    /// # Errors
+    /// Fails only on an unrecoverable socket error.
+    fn request_multicast(&mut self, _publisher: SocketAddr, _resend_from: Option<u64>) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Takes the latest logger acknowledgement piggybacked on the sequenced stream since the previous call.
     fn take_ack(&mut self) -> Option<Ack> {

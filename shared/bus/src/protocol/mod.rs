@@ -10,6 +10,7 @@ pub(crate) mod frame_batch;
 pub mod gap;
 mod long_frames;
 pub mod mold;
+pub(crate) mod multicast_request;
 mod overflow;
 pub mod publisher;
 pub mod receiver;

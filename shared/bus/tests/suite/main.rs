@@ -8,6 +8,7 @@ mod conformance;
 mod gap_model;
 mod gap_repair;
 mod in_process;
+mod local_events;
 mod loopback;
 mod lossy_network;
 mod no_allocation;

@@ -5,6 +5,9 @@
 //! that execution overlaps with replication. By default its designated *successor* does the same. Any other
 //! engine is muted: it executes only committed frames and publishes nothing.
 //!
+//! With [local events](bus::local_events), every engine serves the gateways and loggers of its own process. The
+//! hot engine and its successor then multicast, and speculate, only while a reader requests it.
+//!
 //! - [`node`] receives the sequenced stream, drives a replica, and publishes its events.
 //! - [`snapshot`] writes snapshot files while the engine keeps running, uploads them to the loggers, and
 //!   rebuilds the state at a past point in time.
@@ -50,9 +53,9 @@ pub use self::node::dispute_replay;
 pub use self::node::{
     DigestComparison, DisputeReplay, DisputeReplayError, DisputeReplayThread, DisputeReplayer, EngineNode,
     EnginePorts, EngineSettings, FailoverTimeouts, FencedTwice, FetchPurpose, FetchStart, Fetched,
-    HistoryRequest, HistorySource, InlineDisputeReplay, MatcherAgent, MatchingThread, NoHistorySource,
-    PoisonCommand, PoisonFile, PoisonFileError, PoisonInMemory, PoisonStore, Poisoned, ReceiverAgent,
-    ReceivingThread, RememberedDigests, ReplayRequest, SharedMatcher, StateFetcher,
+    HistoryRequest, HistorySource, InlineDisputeReplay, LocalPorts, MatcherAgent, MatchingThread,
+    NoHistorySource, PoisonCommand, PoisonFile, PoisonFileError, PoisonInMemory, PoisonStore, Poisoned,
+    ReceiverAgent, ReceivingThread, RememberedDigests, ReplayRequest, SharedMatcher, StateFetcher,
 };
 pub use app;
 pub use service::{open_machine, run_machine};

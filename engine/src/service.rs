@@ -2,7 +2,7 @@
 
 use crate::{
     DisputeReplayThread, EngineNode, EnginePorts, EngineSettings, FetchPurpose, ForkSnapshotWriter,
-    MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher,
+    LocalPorts, MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher,
 };
 use ::node::process::StopOnDrop;
 use ::node::{Duty, Service, Shutdown, Started, StatusPublisher, StreamPosition, Waker, health};
@@ -82,6 +82,7 @@ fn open_node<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result
     let settings = EngineSettings { misreading: planted_misreading(), ..settings };
     let mut engine = EngineNode::new(settings, ports)?;
     engine.matcher.prefault();
+    engine.matcher.register_metrics(&started.metrics);
     tracing::info!(
         ring = started.description.rings.engine,
         "engine up: muted until it is named as the hot one"
@@ -168,6 +169,7 @@ fn ports<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<Eng
     let snapshot_writer =
         SnapshotUploader::start(ForkSnapshotWriter::new(store.clone(), cluster), store, loggers, keep)
             .context("cannot start the thread that uploads snapshots")?;
+    let acks = configuration.is_local_engine(node).then(|| configuration.follow_acks(node)).transpose()?;
     Ok(EnginePorts {
         control: started.control_group()?,
         sequenced: configuration.follow_sequenced(node)?,
@@ -179,5 +181,6 @@ fn ports<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<Eng
         history: Box::new(history),
         snapshot_writer: Box::new(snapshot_writer),
         dispute_replayer: Box::new(dispute_replayer),
+        local: acks.map(|acks| LocalPorts { events: started.local_events.clone(), acks }),
     })
 }

@@ -25,8 +25,8 @@
 //!
 //! # Decisions
 //!
-//! - A gateway takes each event from whichever engine delivers it first. That is the engine in its own
-//!   process, if that one publishes. The duplicate is dropped on its header alone. In contrast, the loggers'
+//! - A gateway takes events from the engine of its own process ([`bus::local_events`]), or else from whichever
+//!   engine delivers them first. The duplicate is dropped on its header alone. In contrast, the loggers'
 //!   event journals and the indexes of used ids store events permanently, so they prefer the hot engine's
 //!   copy (`logger/src/event_sources.rs`, `exchange/frontend/src/exchange/confirmation.rs`).
 //! - Gateways shed orders based on the distance from an engine's last executed position to the commit index.

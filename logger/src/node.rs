@@ -19,7 +19,7 @@ use crate::repair::RepairServer;
 use crate::rival::RivalLeader;
 use anyhow::Context;
 use archive::{CatchUp, EventSource};
-use bus::{Subscription, Transport};
+use bus::{EventReader, Subscription, Transport, Waker};
 use cluster::acceptor::{PrepareOutcome, SessionStart};
 use cluster::planted::{Fault, planted};
 use cluster::status::Detail;
@@ -120,8 +120,8 @@ pub struct LoggerPorts<T: Transport> {
     pub sequenced: T::Subscription,
     /// Decides when frames are taken from the other loggers' logs instead of the stream.
     pub catch_up: CatchUp,
-    /// The event stream, if this logger keeps an event journal.
-    pub events: Option<T::Subscription>,
+    /// The source of events, if this logger keeps an event journal.
+    pub events: Option<EventReader<T::Subscription>>,
     /// Fetches events that are too old for retransmission, such as those that other loggers have archived.
     pub archived_events: Box<dyn EventSource>,
     /// Receives retransmit requests for frames and events.
@@ -403,7 +403,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             | Message::Granted(_) => {
                 inbox.push((from, message));
             }
-            Message::HotEngine(_) | Message::Disputes(_) => inbox.push((from, message)),
+            Message::HotEngine(_) | Message::Disputes(_) | Message::MulticastsOnRequest => {
+                inbox.push((from, message));
+            }
             _ => {}
         })?;
         for (from, message) in inbox.drain(..) {
@@ -665,6 +667,10 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
 }
 
 impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
+    fn on_start(&mut self, waker: &Waker) {
+        self.events.iter_mut().for_each(|events| events.set_waker(waker));
+    }
+
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         // After a failed sync nothing may be promised or acknowledged.
         self.frames.log().healthy().context("the log")?;
@@ -685,7 +691,10 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         // latency.
         let Self { frames, events, repair, .. } = self;
         if let Some(events) = events {
-            work += events.poll(now, &|cause| frames.cause_status(cause)).context("the journal of events")?;
+            let committed = frames.held_committed().seq;
+            work += events
+                .poll(now, committed, &|cause| frames.cause_status(cause))
+                .context("the journal of events")?;
         }
         // A logger does not know the active rules, but publishers pack messages only once the rules allow it.
         if frames.stream().has_received_packed()
@@ -727,7 +736,7 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
     fn descriptors(&self, out: &mut Vec<RawFd>) {
         self.control.descriptors(out);
         self.frames.stream().descriptors(out);
-        self.events.iter().for_each(|events| events.stream().descriptors(out));
+        self.events.iter().for_each(|events| events.stream().network().descriptors(out));
         self.repair.descriptors(out);
     }
 }

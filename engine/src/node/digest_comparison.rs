@@ -3,7 +3,7 @@
 
 use cluster::{Dispute, DisputedDigest, Disputes, FencedEngine, NodeHeartbeat, Role};
 use std::collections::BTreeMap;
-use wire::{Digest, Nanos, NodeId, Position, Seq};
+use wire::{Digest, DigestAnnouncement, Nanos, NodeId, Position, Seq};
 
 /// A peer engine is presumed dead after this many missed heartbeats.
 const MAX_MISSED_HEARTBEATS: u64 = 8;
@@ -38,6 +38,8 @@ struct OtherEngine {
     /// A digest from the peer, waiting for this engine to reach its position. Newer digests do not replace
     /// it, because a lagging engine would then never catch up with one to compare.
     pending: Option<(Position, Digest)>,
+    /// The peer's latest announced digest, which follows `pending`. An idle peer announces no further one.
+    announced: Option<(Position, Digest)>,
     /// The last position at which the peer's digest matched ours.
     equal: Option<Position>,
     /// An unresolved mismatch with this peer: its position and both digests.
@@ -46,12 +48,20 @@ struct OtherEngine {
 
 impl OtherEngine {
     fn new(token: u64) -> Self {
-        Self { token, heartbeat_at: Nanos(0), ready: false, pending: None, equal: None, differs: None }
+        Self {
+            token,
+            heartbeat_at: Nanos(0),
+            ready: false,
+            pending: None,
+            announced: None,
+            equal: None,
+            differs: None,
+        }
     }
 
     /// Discards the pending digest and all comparison results.
     fn reset(&mut self) {
-        (self.pending, self.equal, self.differs) = (None, None, None);
+        (self.pending, self.announced, self.equal, self.differs) = (None, None, None, None);
     }
 }
 
@@ -83,6 +93,15 @@ impl DigestComparison {
         if other.pending.is_none() {
             other.pending = heartbeat.digest.map(|digest| (heartbeat.position, digest));
         }
+    }
+
+    /// Records a digest that the hot engine has announced between its heartbeats. It is ignored until a
+    /// heartbeat has introduced the sender's process.
+    pub fn handle_announcement(&mut self, announcement: &DigestAnnouncement) {
+        let &DigestAnnouncement { engine, token, position, digest, .. } = announcement;
+        let Some(other) = self.others.get_mut(&engine).filter(|other| other.token == token) else { return };
+        let slot = if other.pending.is_none() { &mut other.pending } else { &mut other.announced };
+        *slot = Some((position, digest));
     }
 
     /// Stores the dispute state that a supervisor announced. Returns false if the announcement is stale.
@@ -117,7 +136,7 @@ impl DigestComparison {
             else {
                 continue;
             };
-            other.pending = None;
+            other.pending = other.announced.take();
             let counts = at.epoch == here.epoch && disputes.fence_of(*engine, other.token).is_none();
             match if counts { digest(at.seq) } else { None } {
                 None => {}

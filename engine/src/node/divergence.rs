@@ -8,7 +8,7 @@ use super::shared::{DigestAgreement, Shared};
 use app::Machine;
 use cluster::text::DIVERGENCE_HINT;
 use cluster::{Dispute, Disputes, FencedEngine, Message, NodeHeartbeat, ReplayFinding};
-use wire::{Nanos, NodeId, Position, Seq};
+use wire::{DigestAnnouncement, Nanos, NodeId, Position, Seq};
 
 /// How often to poll a running replay for its result.
 const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
@@ -54,6 +54,11 @@ impl DivergenceMonitor {
     /// Handles the heartbeat of another node.
     pub(super) fn handle_heartbeat(&mut self, now: Nanos, from: NodeId, heartbeat: &NodeHeartbeat) {
         self.comparison.handle_heartbeat(now, from, heartbeat);
+    }
+
+    /// Handles the hot engine's announcement of its digest.
+    pub(super) fn handle_announcement(&mut self, announcement: &DigestAnnouncement) {
+        self.comparison.handle_announcement(announcement);
     }
 
     /// Handles the disputes that a supervisor reports. Returns true if this process is fenced, and must

@@ -39,6 +39,9 @@ pub struct FrameGate {
     /// highest commit position that the current leader has reported.
     parent: Position,
     committed: Position,
+    /// The commit index in the current epoch, from the leader or from the engine's own count of
+    /// acknowledgements, whichever is higher.
+    commit_index: Seq,
     /// The last executed position that is known to be committed.
     last_committed: Position,
     /// The positions executed speculatively after `last_committed`, oldest first.
@@ -60,6 +63,7 @@ impl FrameGate {
             nonce: 0,
             parent: Position::GENESIS,
             committed: Position::GENESIS,
+            commit_index: Seq(0),
             last_committed: Position::GENESIS,
             speculative_positions: VecDeque::with_capacity(limit),
             compared: 0,
@@ -83,12 +87,13 @@ impl FrameGate {
         if leading.epoch == self.epoch {
             if leading.committed.seq > self.committed.seq {
                 self.committed = leading.committed;
-                self.advance_committed();
+                self.handle_acknowledged(leading.committed.seq);
             }
             return None;
         }
         (self.epoch, self.nonce) = (leading.epoch, leading.nonce);
         (self.parent, self.committed) = (leading.parent, leading.committed);
+        self.commit_index = leading.committed.seq;
         // If the last frame that the new epoch inherited (its parent) is among the speculatively executed
         // ones, its chain hash proves that all frames up to it are still valid. Do not receive those frames
         // again: the new sequencer may not have them, and falling back to the loggers would add delay.
@@ -99,6 +104,23 @@ impl FrameGate {
             .map_or(0, |at| at + 1);
         self.advance_committed();
         Some(self.next())
+    }
+
+    /// Advances the commit index to `committed`, which the commit rule has yielded in the current epoch. Returns
+    /// whether it was lower.
+    pub fn handle_acknowledged(&mut self, committed: Seq) -> bool {
+        let advances = committed > self.commit_index;
+        if advances {
+            self.commit_index = committed;
+            self.advance_committed();
+        }
+        advances
+    }
+
+    /// The last position that the current epoch inherited from earlier epochs.
+    #[must_use]
+    pub fn parent(&self) -> Position {
+        self.parent
     }
 
     /// The last executed position that is known to be in the current epoch's log.
@@ -124,7 +146,7 @@ impl FrameGate {
         match self.speculative_positions.get(self.compared) {
             Some(position) if *position == here => GateDecision::Skip,
             Some(position) => GateDecision::Void(*position),
-            None if here.seq <= self.committed.seq => GateDecision::Execute,
+            None if here.seq <= self.commit_index => GateDecision::Execute,
             None if self.hot && self.speculative_positions.len() < self.limit => GateDecision::Execute,
             None => GateDecision::Wait,
         }
@@ -132,13 +154,13 @@ impl FrameGate {
 
     /// Advances past the frame at `here`, after the caller has acted on an `Execute` or `Skip` decision.
     pub fn handle_taken(&mut self, here: Position) {
-        if self.speculative_positions.is_empty() && here.seq <= self.committed.seq {
+        if self.speculative_positions.is_empty() && here.seq <= self.commit_index {
             self.last_committed = here;
             return;
         }
         if self.compared == self.speculative_positions.len() {
             cluster::invariant!(
-                self.hot && self.speculative_positions.len() < self.limit || here.seq <= self.committed.seq,
+                self.hot && self.speculative_positions.len() < self.limit || here.seq <= self.commit_index,
                 "the engine may not speculate beyond {}",
                 self.last_taken()
             );
@@ -189,7 +211,7 @@ impl FrameGate {
     fn advance_committed(&mut self) {
         while self.compared > 0
             && let Some(&position) = self.speculative_positions.front()
-            && position.seq <= self.committed.seq
+            && position.seq <= self.commit_index
         {
             self.speculative_positions.pop_front();
             self.compared -= 1;

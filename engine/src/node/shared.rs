@@ -5,6 +5,7 @@
 //! stale values.
 
 use super::digest_history::{DigestHistory, DigestRange, RememberedDigests};
+use super::local_outlet::Audience;
 use app::Replica;
 use cluster::status::Traffic;
 use std::collections::VecDeque;
@@ -32,6 +33,8 @@ pub(crate) struct Instructions {
     pub published_before: Option<(Epoch, Outbound)>,
     /// Whether this engine writes the snapshots.
     pub writes_snapshots: bool,
+    /// Whether the readers in this process may take the engine's events.
+    pub serves_process: bool,
 }
 
 /// The receiving thread's state, which the matching thread needs for status reports and snapshot decisions.
@@ -104,6 +107,7 @@ pub(crate) struct Shared<M> {
     instructions: Mutex<Instructions>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
+    audience: Mutex<Audience>,
     /// A replica restored from a snapshot, with the number of the state rebuild (generation) that must start
     /// from it. A rebuild with any other number starts from an empty state.
     initial_state: Mutex<Option<(u32, Box<Replica<M>>)>>,
@@ -128,6 +132,7 @@ impl<M> Shared<M> {
             instructions: Mutex::default(),
             report: Mutex::default(),
             progress: Mutex::default(),
+            audience: Mutex::default(),
             initial_state: Mutex::default(),
             digests: DigestHistory::new(remembered),
             snapshot_digests: Mutex::default(),
@@ -177,6 +182,14 @@ impl<M> Shared<M> {
 
     pub(crate) fn progress(&self) -> Progress {
         *lock(&self.progress)
+    }
+
+    pub(crate) fn set_audience(&self, audience: Audience) {
+        *lock(&self.audience) = audience;
+    }
+
+    pub(crate) fn audience(&self) -> Audience {
+        *lock(&self.audience)
     }
 
     /// Restarts the digest history at frame `seq` after a rebuild. Readers see it after the next

@@ -82,7 +82,12 @@ pub(crate) fn ports(
         control: ControlGroup::new(CLUSTER, gateway, hub.open(CONTROL), speaker(CONTROL), LEAD),
         acks: hub.open(ACKS),
         sequenced: follow(SEQUENCED, StreamKind::Sequenced, Vec::new()),
-        events: follow(EVENTS, StreamKind::Events, vec![SocketAddr::V4(ENGINE)]),
+        events: bus::EventReader::new(
+            follow(EVENTS, StreamKind::Events, vec![ENGINE.into()]),
+            vec![ENGINE.into()],
+            bus::LocalTiming { lead: LEAD },
+            None,
+        ),
         catch_up: CatchUp::new(log_source.history()),
         missed_reports: log_source.reports(),
         commands: publication(hub, commands_of(gateway), at(9), commands),

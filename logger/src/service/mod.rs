@@ -21,7 +21,7 @@ use archive::{DamageReports, JournalEpoch};
 use journal::Stream;
 use node::configuration::Durability;
 use node::process::spawn_essential;
-use node::{Duty, Service, Shutdown, Started, StreamPosition, health};
+use node::{Duty, Service, Shutdown, Started, StreamPosition, Waker, health};
 use std::iter::once;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
@@ -224,6 +224,10 @@ impl LoggerService {
 }
 
 impl Duty for LoggerService {
+    fn on_start(&mut self, waker: &Waker) {
+        self.node.on_start(waker);
+    }
+
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let work = self.node.do_work(now)?;
         self.wake_disk_threads();

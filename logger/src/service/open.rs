@@ -130,7 +130,7 @@ pub(super) fn open(
         acks: configuration.publish_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
         catch_up: beginnings.catch_up(loggers)?,
-        events: event_stream,
+        events: event_stream.map(|stream| configuration.event_reader(node, stream, &started.local_events)),
         archived_events: Box::new(EventFetcher::new(copies.event_peers.clone()).or_computed_by(rebuild)),
         requests: configuration.receive_repair_requests(node)?,
         status_publisher: StatusPublisher::open(configuration, node)?,

@@ -117,6 +117,9 @@ pub enum Message {
     AcceptsAuditNotes,
     /// Like [`Message::AcceptsAuditNotes`], for the notes about changed operators.
     AcceptsOperatorNotes,
+    /// From an engine, with its heartbeat: it multicasts events only while a reader requests them. Since rules
+    /// version 10.
+    MulticastsOnRequest,
 }
 
 /// The state of a node in its heartbeat.

@@ -13,8 +13,8 @@ use node::health::Health;
 use node::metrics::ProcessProbe;
 use node::shared_thread::{EndedService, ServiceFailure, SharedService, SharedThread};
 use node::{
-    Clock, Configuration, Metrics, NodeEntry, Service, Shutdown, Started, StatusPublisher, health,
-    local_transport,
+    Clock, Configuration, LocalEvents, Metrics, NodeEntry, Service, Shutdown, Started, StatusPublisher,
+    health, local_transport,
 };
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
@@ -222,6 +222,7 @@ struct HostProcess {
     /// Whether nodes are restarted by commands on standard input (`--commands`) instead of automatically.
     commands: bool,
     failed_to_stop: bool,
+    local_events: LocalEvents,
     probe: ProcessProbe,
 }
 
@@ -251,6 +252,7 @@ impl HostProcess {
             sender,
             commands,
             failed_to_stop: false,
+            local_events: LocalEvents::default(),
             probe,
             configuration,
         };
@@ -359,6 +361,7 @@ impl HostProcess {
             thread: self.threads[node.thread].clone(),
             events: self.sender.clone(),
             probe: self.probe.clone(),
+            local_events: self.local_events.clone(),
         };
         std::thread::Builder::new()
             .name(name.to_owned())
@@ -522,6 +525,7 @@ struct Opening {
     thread: SharedThread,
     events: Sender<Event>,
     probe: ProcessProbe,
+    local_events: LocalEvents,
 }
 
 impl Opening {
@@ -540,10 +544,21 @@ impl Opening {
     /// Opens the node. A node with a duty cycle is handed to its shared thread, and the result is `None`. Any
     /// other node runs here until it exits.
     fn open(self) -> anyhow::Result<Option<()>> {
-        let Self { application, configuration, entry, clock, health, running, thread, probe, .. } = self;
+        let Self {
+            application,
+            configuration,
+            entry,
+            clock,
+            health,
+            running,
+            thread,
+            probe,
+            local_events,
+            ..
+        } = self;
         let Running { shutdown, abort, metrics } = running;
         let (node, order) = (entry.name.clone(), cycle_order(entry.role));
-        let started = node::args::prepare(configuration, entry, clock, shutdown.clone())?;
+        let started = node::args::prepare(configuration, entry, clock, shutdown.clone(), local_events)?;
         probe.watch(&started);
         // Setting the `OnceLock` cannot fail, because every start or restart of a node gets a new one.
         let _ = metrics.set(started.metrics.clone());

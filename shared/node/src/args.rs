@@ -55,6 +55,8 @@ pub struct Started {
     pub shutdown: Shutdown,
     /// The metrics that the node serves.
     pub metrics: Metrics,
+    /// The events of the engine in this process, if it has one.
+    pub local_events: bus::LocalEvents,
 }
 
 impl Started {
@@ -136,7 +138,7 @@ pub fn start_for(
     local_transport::enable(&configuration, |other| other.name == node.name);
     let shutdown = become_service()?;
     let clock = start_process(&configuration, &[&node])?;
-    prepare(configuration, node, clock, shutdown)
+    prepare(configuration, node, clock, shutdown, bus::LocalEvents::default())
 }
 
 /// Does the once-per-process setup for hosting `nodes` and returns the process clock. This starts host name
@@ -165,6 +167,7 @@ pub fn prepare(
     node: NodeEntry,
     clock: Clock,
     shutdown: Shutdown,
+    local_events: bus::LocalEvents,
 ) -> anyhow::Result<Started> {
     let data = configuration.data_of(&node);
     std::fs::create_dir_all(&data).with_context(|| {
@@ -183,7 +186,7 @@ pub fn prepare(
     }
     disk::watch(&configuration, &node, &metrics, clock, &shutdown)
         .context("cannot start the thread that reads the sizes of the node's files")?;
-    Ok(Started { description: configuration, node, clock, shutdown, metrics })
+    Ok(Started { description: configuration, node, clock, shutdown, metrics, local_events })
 }
 
 /// The exit status for an unusable configuration (`EX_CONFIG` in sysexits.h). A service manager need not

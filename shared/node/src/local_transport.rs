@@ -18,6 +18,15 @@ struct CoreGroup {
     receivers: &'static [Role],
 }
 
+impl CoreGroup {
+    /// Whether `node` subscribes to the group. Of the engines, only those that serve their process count the
+    /// loggers' acknowledgements.
+    fn is_received_by(&self, node: &NodeEntry, configuration: &Configuration) -> bool {
+        self.receivers.contains(&node.role)
+            || self.sender == Role::Logger && configuration.is_local_engine(node)
+    }
+}
+
 fn core_groups(configuration: &Configuration) -> [CoreGroup; 4] {
     let streams = &configuration.streams;
     let group = |address, sender, receivers| CoreGroup { address, sender, receivers };
@@ -39,7 +48,7 @@ pub fn enable(configuration: &Configuration, is_here: impl Fn(&NodeEntry) -> boo
     let nodes = &configuration.nodes;
     let groups = core_groups(configuration);
     let receivers =
-        |group: &CoreGroup| nodes.iter().filter(|node| group.receivers.contains(&node.role)).count();
+        |group: &CoreGroup| nodes.iter().filter(|node| group.is_received_by(node, configuration)).count();
     let config = SharedMemoryConfig {
         name: meeting_place(configuration),
         groups: groups.iter().map(|group| (group.address, receivers(group))).collect(),
@@ -55,7 +64,8 @@ pub fn enable(configuration: &Configuration, is_here: impl Fn(&NodeEntry) -> boo
             .is_ok();
     if shares_memory || nodes.iter().filter(|node| is_here(node)).count() > 1 {
         let is_internal = |group: &&CoreGroup| {
-            let uses = |node: &&NodeEntry| node.role == group.sender || group.receivers.contains(&node.role);
+            let uses =
+                |node: &&NodeEntry| node.role == group.sender || group.is_received_by(node, configuration);
             nodes.iter().filter(uses).all(&is_here)
         };
         let internal: Vec<_> = groups.iter().filter(is_internal).map(|group| group.address).collect();

@@ -37,7 +37,13 @@ impl<W: Workload> Simulation<W> {
                 checker.claim(at, who, node.committed(), disks)?;
             }
             Some(Process::Engine(node)) => {
-                checker.claim(at, who, node.receiver.gate().last_committed(), disks)?;
+                let gate = node.receiver.gate();
+                checker.claim(at, who, gate.last_committed(), disks)?;
+                if gate.last_committed().epoch == gate.epoch()
+                    && gate.last_committed().seq > gate.known_committed()
+                {
+                    trace::count("engine counted a commit itself");
+                }
                 host.diverged_at =
                     host.diverged_at.filter(|_| W::is_diverged(node.matcher.replica().machine()));
                 match host.diverged_at {

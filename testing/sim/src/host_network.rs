@@ -4,8 +4,9 @@
 use crate::clock::SimSystemClock;
 use crate::net::{Datagram, HostId, ReaderId, SharedNetwork, SocketId};
 use bus::{
-    Bundling, Destination, GapConfig, MulticastPublication, MulticastSubscription, Publication, Publisher,
-    PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport, Verdict,
+    Bundling, Destination, EventReader, GapConfig, LocalEvents, MulticastPublication, MulticastSubscription,
+    Publication, Publisher, PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport,
+    Verdict,
 };
 use cluster::Role;
 use node::{Configuration, ControlGroup, MulticastSender, NodeEntry, StatusPublisher};
@@ -127,6 +128,8 @@ pub struct HostNetwork<'a> {
     pub network: &'a SharedNetwork,
     /// The host's clock.
     pub clock: &'a SimSystemClock,
+    /// The events of the engine in the node's process.
+    pub local_events: &'a LocalEvents,
     /// The host's index in the network.
     pub id: HostId,
     /// The thread that reads the ports.
@@ -238,9 +241,10 @@ impl HostNetwork<'_> {
         self.follow(StreamKind::Sequenced, self.configuration.streams.sequenced, Role::Sequencer)
     }
 
-    /// The subscription to the events.
+    /// The source of events.
     #[must_use]
-    pub fn follow_events(&self) -> <Simulated as Transport>::Subscription {
-        self.follow(StreamKind::Events, self.configuration.streams.events, Role::Engine)
+    pub fn follow_events(&self) -> EventReader<<Simulated as Transport>::Subscription> {
+        let subscription = self.follow(StreamKind::Events, self.configuration.streams.events, Role::Engine);
+        self.configuration.event_reader(self.entry, subscription, self.local_events)
     }
 }

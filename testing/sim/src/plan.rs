@@ -231,6 +231,8 @@ impl Plan {
         if engine_random.per_mille(300) {
             configuration.standby = Standby::Muted;
         }
+        // The setting has an effect only in plans whose nodes share processes.
+        configuration.extensions.local_events = engine_random.per_mille(850);
         let mut snapshot_random = Random::new(seed ^ SNAPSHOT_SEED);
         // More often than a configuration file may ask for: runs are short.
         let never = snapshot_random.per_mille(100);

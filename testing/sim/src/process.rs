@@ -6,9 +6,9 @@ use crate::host_network::{HostNetwork, Simulated};
 use crate::raft::{RaftMember, SharedRaft};
 use crate::workload::Workload;
 use archive::{CatchUp, NoEventSource};
-use bus::StreamKind;
+use bus::{StreamKind, Waker};
 use cluster::Role;
-use engine::{EngineNode, EnginePorts, EngineSettings, InlineDisputeReplay, PoisonInMemory};
+use engine::{EngineNode, EnginePorts, EngineSettings, InlineDisputeReplay, LocalPorts, PoisonInMemory};
 use gateway::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings};
 use logger::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
 use node::{Configuration, Duty};
@@ -20,7 +20,7 @@ use wire::Nanos;
 pub enum Process<W: Workload> {
     /// A sequencer.
     Sequencer(Box<SequencerNode<Simulated>>),
-    /// An engine: one thread receives, the other one matches.
+    /// An engine: one thread receives, the other one matches. If it serves its process, one thread does both.
     Engine(Box<EngineNode<Simulated, W::Machine>>),
     /// A logger.
     Logger(Box<LoggerNode<Simulated, SimLog, SimPromiseStore>>),
@@ -69,7 +69,8 @@ impl<W: Workload> Process<W> {
                 Self::Sequencer(Box::new(SequencerNode::new(settings, W::agenda(configuration), ports)))
             }
             (Role::Engine, ..) => {
-                let matcher = network.for_reader(network.reader + MATCHER);
+                let is_local = configuration.is_local_engine(entry);
+                let matcher = if is_local { network } else { network.for_reader(network.reader + MATCHER) };
                 let Configuration { streams, rings, .. } = configuration;
                 let ports = EnginePorts {
                     control: network.control(),
@@ -86,6 +87,10 @@ impl<W: Workload> Process<W> {
                         W::config(configuration),
                         REPLAY_BATCH,
                     )),
+                    local: is_local.then(|| LocalPorts {
+                        events: network.local_events.clone(),
+                        acks: network.socket(streams.acks),
+                    }),
                 };
                 Self::Engine(Box::new(EngineNode::new(
                     EngineSettings {
@@ -164,7 +169,17 @@ impl<W: Workload> Process<W> {
     /// The number of threads.
     #[must_use]
     pub fn threads(&self) -> usize {
-        if matches!(self, Self::Engine(_)) { 2 } else { 1 }
+        if matches!(self, Self::Engine(node) if !node.is_local()) { 2 } else { 1 }
+    }
+
+    /// Gives the node the waker with which the other nodes of its process request a cycle.
+    pub fn set_waker(&mut self, waker: &Waker) {
+        match self {
+            Self::Engine(node) => node.on_start(waker),
+            Self::Logger(node) => node.on_start(waker),
+            Self::Gateway(node) => node.set_waker(waker),
+            Self::Sequencer(_) | Self::Supervisor(_) => {}
+        }
     }
 
     /// Runs one duty cycle of a thread.
@@ -176,6 +191,7 @@ impl<W: Workload> Process<W> {
     ) -> anyhow::Result<usize> {
         match self {
             Self::Sequencer(node) => node.do_work(now),
+            Self::Engine(node) if node.is_local() => node.do_work(now),
             Self::Engine(node) if thread == MATCHER => node.matcher.do_work(now),
             Self::Engine(node) => node.receiver.do_work(now),
             Self::Logger(node) => node.do_work(now),
@@ -189,6 +205,7 @@ impl<W: Workload> Process<W> {
     pub fn next_deadline(&self, thread: usize) -> Option<Nanos> {
         match self {
             Self::Sequencer(node) => node.next_deadline(),
+            Self::Engine(node) if node.is_local() => node.next_deadline().filter(|_| thread != MATCHER),
             Self::Engine(node) if thread == MATCHER => node.matcher.next_deadline(),
             Self::Engine(node) => node.receiver.next_deadline(),
             Self::Logger(node) => node.next_deadline(),

@@ -19,6 +19,7 @@ use crate::snapshots::SnapshotFiles;
 use crate::trace;
 use crate::workload::Connection;
 use crate::workload::Workload;
+use bus::{LocalEvents, Waker};
 use cluster::{ControlState, Role};
 use engine::{FencedTwice, PoisonInMemory, Poisoned};
 use gateway::{ClientEvent, ClientOutput, ConnectionId};
@@ -30,6 +31,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
+use std::sync::Arc;
 use wire::{Epoch, Nanos, NodeId, Outbound, Position, Seq};
 
 /// The most threads of one process.
@@ -97,6 +99,10 @@ pub(crate) struct SimHost<W: Workload> {
     /// How many processes the host has started.
     pub(crate) starts: u64,
     pub(crate) token: u64,
+    /// Shared by the hosts whose nodes the configuration puts into one process.
+    local_events: LocalEvents,
+    /// Set by a node of the same process that has events for this node, or waits for its events.
+    waker: Waker,
     /// When each thread runs next. Queue entries for other times are stale.
     next: [Nanos; THREADS],
     pub(crate) frozen_until: Nanos,
@@ -190,7 +196,8 @@ impl<W: Workload> Simulation<W> {
         network.lossy_group = Some(SocketAddr::V4(configuration.streams.engines));
         let supervisors = configuration.nodes_of(Role::Supervisor).count();
         let gateways = configuration.nodes_of(Role::Gateway).count();
-        let hosts = configuration.nodes.iter().map(|entry| {
+        let local_events: Vec<_> = (0..host_count).map(|_| LocalEvents::default()).collect();
+        let hosts = configuration.nodes.iter().zip(&network.processes).map(|(entry, process)| {
             let offset = random.below(60_000_000).cast_signed() - 30_000_000;
             let drift = random.below(400).cast_signed() - 200;
             SimHost {
@@ -200,6 +207,8 @@ impl<W: Workload> Simulation<W> {
                 clock: Clock::new(offset, drift),
                 starts: 0,
                 token: 0,
+                local_events: local_events[*process].clone(),
+                waker: Waker::new(&Arc::new(bus::Reader::new(|| {}))),
                 next: [Nanos(u64::MAX); THREADS],
                 frozen_until: Nanos(0),
                 inbox: VecDeque::new(),
@@ -346,6 +355,19 @@ impl<W: Workload> Simulation<W> {
                 }
             } else if let Some(Reverse((_, _, event))) = self.events.pop() {
                 self.handle_event(event)?;
+                self.run_woken_nodes();
+            }
+        }
+    }
+
+    /// Gives a cycle to the nodes that another node of their process has woken.
+    fn run_woken_nodes(&mut self) {
+        if !self.configuration.extensions.local_events {
+            return;
+        }
+        for at in 0..self.hosts.len() {
+            if self.hosts[at].waker.take() {
+                self.wake(at, 0, PAUSE);
             }
         }
     }
@@ -446,6 +468,7 @@ impl<W: Workload> Simulation<W> {
             entry: &configuration.nodes[at],
             network: &self.network,
             clock: &host.clock.system,
+            local_events: &host.local_events,
             id: at,
             probes: self.plan.has_network_faults,
             reader: at * THREADS,
@@ -462,6 +485,7 @@ impl<W: Workload> Simulation<W> {
         );
         let mut process =
             process.map_err(|error| broken("start", format_args!("{}: {error:#}", host.name)))?;
+        process.set_waker(&host.waker);
         if let Process::Logger(node) = &mut process
             && configuration.log.durability == Durability::Synced
         {

@@ -132,6 +132,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             publish_after,
             published_before: published.map(|next| (self.gate.epoch(), next)),
             writes_snapshots: self.failover.writes_snapshots(),
+            serves_process: self.serves_process(),
         };
         if wanted == self.instructions {
             return false;
@@ -142,9 +143,10 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     }
 
     /// Tells the gateways how far a peer engine has confirmed our digest, if that has changed. The message is
-    /// also repeated with every heartbeat.
+    /// also repeated with every heartbeat. With local events that is enough, and the hot engine's frequent
+    /// announcements would otherwise flood the control group.
     pub(super) fn report_confirmed(&mut self, attested: DigestAgreement) {
-        if attested != self.attested {
+        if attested != self.attested && !self.multicasts_on_request() {
             self.send_confirmed(attested);
         }
     }
@@ -170,7 +172,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         let changed = self.last_heartbeat.is_none_or(|last| {
             (last.token, last.epoch, last.ready, last.term) != (token, epoch, ready, term)
         });
-        if !changed && !urgent && now < self.next_heartbeat_at {
+        let on_request = self.multicasts_on_request();
+        if !changed && !urgent && on_request == self.has_announced_requests && now < self.next_heartbeat_at {
             return 0;
         }
         let (incarnation, position) = (Incarnation(0), self.last_committed_applied());
@@ -186,6 +189,10 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             self.control.send(Message::EngineStopped(stopped));
         }
         self.send_confirmed(self.attested);
+        if on_request {
+            self.control.send(Message::MulticastsOnRequest);
+        }
+        self.has_announced_requests = on_request;
         if let Some(hot) = self.failover.claim() {
             self.control.send(Message::HotEngine(hot));
         }

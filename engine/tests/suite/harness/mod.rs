@@ -371,6 +371,7 @@ impl<M: Machine> Rig<M> {
             history,
             snapshot_writer,
             dispute_replayer: Box::new(InlineDisputeReplay::new(dispute_history, limits.clone(), 16)),
+            local: None,
         };
         let settings = EngineSettings {
             hand_over_timeout: wire::Nanos(0),
@@ -385,6 +386,7 @@ impl<M: Machine> Rig<M> {
             failover_timeouts: FailoverTimeouts { takeover: TAKEOVER, leader: CUT_OFF },
             takeover_backoff: 20,
             standby,
+            local_timing: None,
             max_uncommitted: 4_096,
             ring_frames: ring,
             remembered_digests: 1 << 12,

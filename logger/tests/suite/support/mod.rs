@@ -476,7 +476,12 @@ impl Process {
             acks: speaker(ACKS),
             sequenced: deaf(StreamKind::Sequenced),
             catch_up: CatchUp::new(Box::new(search)),
-            events: Some(deaf(StreamKind::Events)),
+            events: Some(bus::EventReader::new(
+                deaf(StreamKind::Events),
+                Vec::new(),
+                bus::LocalTiming { lead: LEAD },
+                None,
+            )),
             archived_events: Box::new(archived_events),
             requests: port(Inbox::Requests),
             status_publisher: StatusPublisher::new(cluster(), LOGGER, 1, Nanos::SECOND, speaker(STATUS)),

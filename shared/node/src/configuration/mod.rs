@@ -14,6 +14,7 @@ mod address;
 mod archive;
 mod event_journals;
 mod host_names;
+mod local_events;
 mod network;
 mod nodes;
 mod operators;
@@ -203,6 +204,9 @@ pub struct Extensions {
     pub processes_with_any_threads: Vec<String>,
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
+    /// `cluster.local_events`: whether engines give their events to the gateways and loggers of their own
+    /// process, and multicast them only on request.
+    pub local_events: bool,
     /// `operators.open`: whether anyone may give commands although the cluster once had operators.
     pub admits_everyone: bool,
     /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures

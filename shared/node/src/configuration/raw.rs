@@ -93,6 +93,10 @@ pub(crate) struct Cluster {
     /// number](../wallet.md#compact-events). Off by default, but `lockstep init` turns it on.
     #[serde(default)]
     pub(crate) compact_events: bool,
+    /// With `true`, gateways and loggers take events from their process's engine, which multicasts only on
+    /// request. `lockstep init` turns it on.
+    #[serde(default)]
+    pub(crate) local_events: bool,
 }
 
 /// Defines a TOML table whose keys are all optional. Defaults use the same notation as the configuration

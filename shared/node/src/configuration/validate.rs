@@ -163,6 +163,7 @@ pub(super) fn configuration(
                 .map(|process| process.name.clone())
                 .collect(),
             compact_events: file.cluster.compact_events,
+            local_events: file.cluster.local_events,
             scrub_rate: file.log.scrub_rate.0,
             #[cfg(feature = "exchange")]
             price_controls: market.price_controls,

@@ -33,6 +33,23 @@ fn nodes_share_a_process_and_the_others_have_one_of_their_own() {
 }
 
 #[test]
+fn local_events_are_recommended_and_used_only_where_an_engine_shares_its_process_with_a_reader() {
+    let alone = "[[process]]\nname = \"host-1\"\nnodes = [\"sequencer-1\", \"engine-1\"]\n";
+    for (layout, has_readers) in [(THREE_HOSTS, true), (alone, false)] {
+        let mut cluster = with(layout).unwrap();
+        let engine = cluster.node("engine-1").unwrap().clone();
+        assert_eq!(cluster.local_events_warning().is_some(), has_readers);
+        assert!(!cluster.is_local_engine(&engine) && cluster.local_timing().is_none());
+        cluster.extensions.local_events = true;
+        assert_eq!(cluster.local_events_warning(), None);
+        assert_eq!(
+            (cluster.is_local_engine(&engine), cluster.local_timing().is_some()),
+            (has_readers, has_readers)
+        );
+    }
+}
+
+#[test]
 fn a_process_with_enough_cores_gives_its_engine_a_thread_unless_the_file_says_otherwise() {
     let threads = |text: &str, name, cores| {
         let cluster = with(text).unwrap();

@@ -44,6 +44,8 @@ pub struct LocalPlan {
     pub event_journals: usize,
     /// Whether to set `cluster.compact_events`, which releases up to `45bf03f1` do not support.
     pub compact_events: bool,
+    /// Whether to set `cluster.local_events`, which releases up to `8f8ecb67` do not support.
+    pub local_events: bool,
     /// The number of gateways.
     pub gateways: usize,
     /// The number of supervisors.
@@ -112,6 +114,7 @@ impl Default for LocalPlan {
             loggers: 3,
             event_journals: usize::MAX,
             compact_events: true,
+            local_events: true,
             gateways: 1,
             supervisors: 3,
             publishers: 0,
@@ -238,6 +241,9 @@ impl LocalPlan {
         writeln!(text, "[cluster]\nname = \"{name}\"\ntag = \"LOC\"\ndata = \"data\"")?;
         if self.compact_events {
             writeln!(text, "compact_events = true")?;
+        }
+        if self.local_events && self.shape.hosts() > 0 {
+            writeln!(text, "local_events = true")?;
         }
         writeln!(text, "\n[streams]")?;
         // The streams get consecutive multicast addresses. They are listed in this order so that `sequenced`

@@ -45,7 +45,8 @@ impl CheckArgs {
 
 fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::io::Result<()> {
     let unresolved = configuration.unresolved_names(&configuration.nodes.iter().collect::<Vec<_>>());
-    for warning in configuration.process_warnings().into_iter().chain(unresolved) {
+    let local_events = configuration.local_events_warning().map(str::to_owned);
+    for warning in configuration.process_warnings().into_iter().chain(local_events).chain(unresolved) {
         writeln!(out, "warning: {warning}")?;
     }
     if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {

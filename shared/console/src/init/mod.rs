@@ -227,6 +227,7 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
         "[cluster]\nname = \"{name}\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
          tag = \"{tag}\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
          data = \"{data}\"        # each node keeps its files in {data}/NAME\n\
+         local_events = true    # an engine serves the nodes of its process, and multicasts events only on request\n\
          {last_line}"
     )?;
     text += &network_section(cluster);

@@ -2,6 +2,7 @@
 
 mod abuse;
 mod approvals;
+mod build_rules;
 mod burst;
 mod commit;
 mod customers;

@@ -123,7 +123,8 @@ fn takeovers(configuration: &Configuration) -> anyhow::Result<usize> {
 fn measure(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<Vec<[f64; 2]>> {
     let directory = temporary_directory()?;
     let more = format!("[snapshot]\ncommands = 0\n{}", resting::limits(args.resting));
-    let plan = LocalPlan { sessions: 2, event_journals: 2, more, ..LocalPlan::of(args.shape) };
+    let local_events = super::build_rules::of(binaries)?.has_local_events();
+    let plan = LocalPlan { sessions: 2, event_journals: 2, local_events, more, ..LocalPlan::of(args.shape) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
     cluster.wait_until_ready(shutdown)?;

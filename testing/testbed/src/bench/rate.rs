@@ -149,6 +149,7 @@ fn search(
         more,
         event_journals: if args.binaries.is_some() { usize::MAX } else { 2 },
         compact_events: args.binaries.is_none(),
+        local_events: super::build_rules::of(binaries)?.has_local_events(),
         ..LocalPlan::of(shape)
     };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;

@@ -95,6 +95,7 @@ impl Measured {
                 .into_iter()
                 .collect(),
             compact_events: args.binaries.is_none(),
+            local_events: super::build_rules::of(binaries)?.has_local_events(),
             ..LocalPlan::of(shape)
         };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;

@@ -15,7 +15,6 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 use wire::Nanos;
 
@@ -121,15 +120,13 @@ fn measure(
     let directory = temporary_directory()?;
     let running = transport.start()?;
     let aeron = running.driver_directory();
-    let version = Command::new(binaries.join("lockstep")).arg("--version").output()?.stdout;
-    let rules = String::from_utf8_lossy(&version)
-        .split_once("rules ")
-        .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok());
-    let is_before_rules_6 = rules.is_none_or(|rules| rules < 6);
+    let rules = super::build_rules::of(binaries)?;
+    let is_before_rules_6 = rules.0 < 6;
     let mut plan = LocalPlan {
         sessions: args.sessions,
         event_journals: if is_before_rules_6 { usize::MAX } else { 2 },
         compact_events: !is_before_rules_6,
+        local_events: rules.has_local_events(),
         transport,
         aeron,
         ..LocalPlan::of(args.shape)

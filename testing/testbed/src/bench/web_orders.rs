@@ -86,7 +86,9 @@ fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown)
     let directory = temporary_directory()?;
     let more = "[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n".to_owned()
         + &super::resting::limits(seconds * MAX_RATE);
-    let plan = LocalPlan { webs: 1, event_journals: 2, more, ..LocalPlan::of(Shape::ThreeHosts) };
+    let local_events = super::build_rules::of(binaries)?.has_local_events();
+    let plan =
+        LocalPlan { webs: 1, event_journals: 2, local_events, more, ..LocalPlan::of(Shape::ThreeHosts) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let api = configuration.nodes_of(Role::Web).find_map(|web| web.api).context("a web node is planned")?;
     let mut cluster = LocalCluster::start(configuration, binaries)?;

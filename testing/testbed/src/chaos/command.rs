@@ -344,6 +344,7 @@ impl ChaosArgs {
             key,
             transport: self.transport,
             compact_events: self.other_binaries.is_none(),
+            local_events: self.other_binaries.is_none(),
             ..shaped_plan(shape, &self.failover)
         };
         if self.disk.is_some() {

@@ -14,6 +14,7 @@ mod false_alarms;
 mod forgotten_ids;
 mod host_faults;
 mod large_commands;
+mod local_events;
 mod makers;
 mod new_log;
 mod placement;

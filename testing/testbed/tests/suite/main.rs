@@ -38,6 +38,7 @@ mod lab;
 mod leadership;
 mod ledger_console;
 mod load;
+mod local_events;
 mod manual;
 mod manual_structure;
 mod many_instruments;

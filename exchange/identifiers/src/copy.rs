@@ -1,9 +1,11 @@
 //! Copies the index of a running gateway, to seed a gateway that has none.
 //!
-//! The index consists of immutable sorted files (*runs*) and a state file that lists them. A run is deleted
-//! only after the state file stops listing it. So if the state file is unchanged after all its runs have been
-//! opened, those runs form a consistent index, even though the gateway keeps writing.
+//! The index consists of data files and a state file that lists them. Sorted runs never change, and a file of
+//! appended ids only grows beyond the length that the state file records. A data file is deleted only after
+//! the state file stops listing it. So if the state file is unchanged after all its files have been opened,
+//! those files form a consistent index, even though the gateway keeps writing.
 
+use crate::appended::AppendedIds;
 use crate::index::{NEW_STATE, STATE, file_name};
 use crate::run::Run;
 use crate::state::{AppliedEvents, SavedState};
@@ -26,7 +28,7 @@ const ATTEMPTS: usize = 100;
 pub struct CopiedIndex {
     /// The number of ids copied.
     pub ids: u64,
-    /// The number of data files (sorted runs of ids) copied.
+    /// The number of data files copied.
     pub files: usize,
     /// The total size of the copied data files.
     pub bytes: u64,
@@ -72,7 +74,7 @@ fn failed(path: PathBuf) -> impl FnOnce(io::Error) -> CopyError {
 /// The source has no index, the destination is in use, or a file cannot be copied. A failed copy has no state
 /// file, so a gateway that opens it rebuilds the index from the events.
 pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
-    let (bytes, state, runs) = open_runs(from)?;
+    let (bytes, state, files) = open_files(from)?;
     let mut directory = Directory::open(to).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => CopyError::InUse(to.into()),
         _ => failed(to.into())(error),
@@ -80,12 +82,20 @@ pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
     if !directory.names().map_err(failed(to.into()))?.is_empty() {
         return Err(CopyError::NotEmpty(to.into()));
     }
-    let mut copied = CopiedIndex { ids: 0, files: runs.len(), bytes: 0, applied: state.applied };
-    for (number, run) in runs {
+    let mut copied = CopiedIndex { ids: 0, files: files.len(), bytes: 0, applied: state.applied };
+    for (number, file) in files {
         let name = file_name(number);
-        let length = copy_file(&run, &mut directory, &name).map_err(failed(to.join(&name)))?;
-        let run = directory.open(&name).and_then(|file| Run::open(number, file));
-        copied.ids += run.map_err(failed(from.join(&name)))?.ids();
+        let appended = state.appended.iter().find(|entry| entry.file.number == number);
+        let length = match appended {
+            Some(entry) => entry.length,
+            None => file.metadata().map_err(failed(from.join(&name)))?.len(),
+        };
+        copy_file(&file, length, &mut directory, &name).map_err(failed(to.join(&name)))?;
+        let ids = directory.open(&name).and_then(|copy| match appended {
+            Some(entry) => Ok(AppendedIds::open(number, entry.file.age.kind(), copy, length)?.ids()),
+            None => Ok(Run::open(number, copy)?.ids()),
+        });
+        copied.ids += ids.map_err(failed(from.join(&name)))?;
         copied.bytes += length;
     }
     let write_state = |directory: &mut Directory| {
@@ -98,10 +108,10 @@ pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
     Ok(copied)
 }
 
-type OpenRuns = (Vec<u8>, SavedState, Vec<(u32, File)>);
+type OpenFiles = (Vec<u8>, SavedState, Vec<(u32, File)>);
 
-/// Reads the state file and opens every run that it lists, retrying if the state changes meanwhile.
-fn open_runs(from: &Path) -> Result<OpenRuns, CopyError> {
+/// Reads the state file and opens every file that it lists, retrying if the state changes meanwhile.
+fn open_files(from: &Path) -> Result<OpenFiles, CopyError> {
     let path = from.join(STATE);
     let read_state = || match std::fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(CopyError::NoIndex(from.into())),
@@ -111,19 +121,20 @@ fn open_runs(from: &Path) -> Result<OpenRuns, CopyError> {
     for _ in 0..ATTEMPTS {
         let state = SavedState::from_bytes(&bytes).map_err(failed(path.clone()))?;
         let open = |number: u32| Ok((number, File::open(from.join(file_name(number)))?));
-        let runs: io::Result<Vec<_>> = state.runs.iter().map(|run| open(run.number)).collect();
+        let files: io::Result<Vec<_>> = state.file_numbers().map(open).collect();
         let now = read_state()?;
         if now == bytes {
-            return Ok((bytes, state, runs.map_err(failed(from.into()))?));
+            return Ok((bytes, state, files.map_err(failed(from.into()))?));
         }
         bytes = now;
     }
     Err(CopyError::Changing(from.into()))
 }
 
-/// Copies a file through its open handle, because the gateway may have unlinked it since. Returns its length.
-fn copy_file(from: &File, directory: &mut Directory, name: &str) -> io::Result<u64> {
-    let (length, mut copied) = (from.metadata()?.len(), 0);
+/// Copies the first `length` bytes of a file. It uses the open handle, because the gateway may have unlinked
+/// the file since.
+fn copy_file(from: &File, length: u64, directory: &mut Directory, name: &str) -> io::Result<()> {
+    let mut copied = 0;
     let mut to: DiskFile = directory.create(name)?;
     let mut chunk = vec![0; CHUNK];
     while copied < length {
@@ -135,6 +146,5 @@ fn copy_file(from: &File, directory: &mut Directory, name: &str) -> io::Result<u
             to.sync()?;
         }
     }
-    to.sync()?;
-    Ok(length)
+    to.sync()
 }

@@ -1,6 +1,7 @@
 //! Id expiry at the end of a trading day. Client order ids expire unless their order is still open. Ledger
 //! ids never expire.
 
+use crate::hash::IdKind;
 use std::sync::Arc;
 use wire::Seq;
 
@@ -23,8 +24,8 @@ impl OpenOrders {
     }
 }
 
-/// Determines when the ids in an in-memory table or a sorted file (run) expire. All ids in one table or file
-/// have the same age.
+/// Determines when the ids in an in-memory table or a file expire. All ids in one table or file have the same
+/// age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Age {
     /// Client order ids from the current trading day. All are live.
@@ -38,6 +39,19 @@ pub(crate) enum Age {
 }
 
 impl Age {
+    /// The age of a new id.
+    pub(crate) fn of_new(kind: IdKind) -> Self {
+        match kind {
+            IdKind::Order => Self::Present,
+            IdKind::Ledger => Self::Lasting,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn kind(self) -> IdKind {
+        if self == Self::Lasting { IdKind::Ledger } else { IdKind::Order }
+    }
+
     /// The age after the end of a trading day.
     pub(crate) fn after_day(self) -> Self {
         if self == Self::Lasting { self } else { Self::Former }
@@ -49,7 +63,7 @@ impl Age {
     }
 }
 
-/// An in-memory table or a sorted file of ids, tagged with the `Age` that determines when those ids expire.
+/// An in-memory table or a file of ids, tagged with the `Age` that determines when those ids expire.
 pub(crate) struct Aged<T> {
     pub(crate) ids: Arc<T>,
     pub(crate) age: Age,

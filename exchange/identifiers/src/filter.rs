@@ -1,8 +1,9 @@
-//! A blocked Bloom filter: all bits of an id lie in one cache line.
+//! Blocked Bloom filters: all bits of an id lie in one cache line.
 
 use crate::days::Age;
-use crate::hash::IdHash;
+use crate::hash::{IdHash, IdKind};
 use memory::ReservedVec;
+use std::sync::Arc;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// Filter bits per id, memory permitting. The false-positive rate is about 1 in 200.
@@ -13,6 +14,8 @@ const BITS_PER_ID_OF_SMALL: u64 = 18;
 /// Bits per ledger id. One false positive makes a whole batch wait for the disk, so the rate is lowered to
 /// about 1 in 6,000.
 const BITS_PER_ID_OF_LEDGER: u64 = 24;
+/// Bits per ledger id in a block of appended ids. A lookup probes only one such filter, so fewer bits suffice.
+const BITS_PER_APPENDED_ID_OF_LEDGER: u64 = 20;
 /// A filter with up to this many ids counts as small.
 const SMALL: u64 = 1 << 22;
 /// The number of bits set per id. Each probe uses nine hash bits, so seven probes fit into one 64-bit word.
@@ -108,39 +111,80 @@ impl Filter {
         self.0.as_mut_bytes()
     }
 
-    /// Picks the filter block from the hash's high 64 bits. The files of ids are sorted by those bits, so a
-    /// merge fills the filter sequentially.
-    fn block_of(&self, hash: IdHash) -> usize {
-        ((u128::from(hash.high) * self.0.len() as u128) >> 64) as usize
-    }
-
-    fn bits(hash: IdHash) -> impl Iterator<Item = (usize, u64)> {
-        (0..PROBES).map(move |probe| {
-            let bit = hash.low >> (9 * probe) & (BLOCK_BITS - 1);
-            ((bit / 64) as usize, 1 << (bit % 64))
-        })
-    }
-
     #[inline]
     pub(crate) fn insert(&mut self, hash: IdHash) {
-        let at = self.block_of(hash);
-        let block = &mut self.0[at].0;
-        Self::bits(hash).for_each(|(word, bit)| block[word] |= bit);
+        let at = block_of(hash, self.0.len());
+        set_bits(&mut self.0[at].0, hash);
     }
 
     /// Prefetches the cache line that [`Filter::may_contain`] will read.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
-        memory::prefetch(&self.0, self.block_of(hash));
+        memory::prefetch(&self.0, block_of(hash, self.0.len()));
     }
 
     /// Returns `false` if the id was definitely never inserted. `true` may be a false positive.
     #[inline]
     pub(crate) fn may_contain(&self, hash: IdHash) -> bool {
-        let block = &self.0[self.block_of(hash)].0;
-        // Test all bits without branching. About half of the bits are set, so an early exit would mispredict.
-        Self::bits(hash).fold(0, |missing, (word, bit)| missing | !block[word] & bit) == 0
+        has_bits(&self.0[block_of(hash, self.0.len())].0, hash)
     }
+}
+
+/// The Bloom filter of one block of appended ids. It is a few cache lines long, and so lives on the heap.
+#[derive(Clone)]
+pub(crate) struct BlockFilter(Arc<[[u64; 8]]>);
+
+impl BlockFilter {
+    pub(crate) fn new(kind: IdKind, hashes: impl ExactSizeIterator<Item = IdHash>) -> Self {
+        let bits = if kind == IdKind::Ledger { BITS_PER_APPENDED_ID_OF_LEDGER } else { BITS_PER_ID };
+        let count = (hashes.len() as u64 * bits).div_ceil(BLOCK_BITS).max(1) as usize;
+        let mut blocks = vec![[0; 8]; count];
+        hashes.for_each(|hash| set_bits(&mut blocks[block_of(hash, count)], hash));
+        Self(blocks.into())
+    }
+
+    /// Returns `None` unless the bytes are one or more whole cache lines.
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let blocks =
+            bytes.chunks(size_of::<FilterBlock>()).map(|block| FromBytes::read_from_bytes(block).ok());
+        blocks.collect::<Option<_>>().filter(|_| !bytes.is_empty()).map(Self)
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+
+    /// Returns `false` if the id was definitely never inserted. `true` may be a false positive.
+    #[inline]
+    pub(crate) fn may_contain(&self, hash: IdHash) -> bool {
+        has_bits(&self.0[block_of(hash, self.0.len())], hash)
+    }
+}
+
+/// Picks one of a filter's `blocks` from the hash's high 64 bits. Runs are sorted by those bits, so a merge
+/// fills the filter sequentially.
+#[inline]
+fn block_of(hash: IdHash, blocks: usize) -> usize {
+    ((u128::from(hash.high) * blocks as u128) >> 64) as usize
+}
+
+#[inline]
+fn bits(hash: IdHash) -> impl Iterator<Item = (usize, u64)> {
+    (0..PROBES).map(move |probe| {
+        let bit = hash.low >> (9 * probe) & (BLOCK_BITS - 1);
+        ((bit / 64) as usize, 1 << (bit % 64))
+    })
+}
+
+#[inline]
+fn set_bits(block: &mut [u64; 8], hash: IdHash) {
+    bits(hash).for_each(|(word, bit)| block[word] |= bit);
+}
+
+#[inline]
+fn has_bits(block: &[u64; 8], hash: IdHash) -> bool {
+    // Test all bits without branching. About half of the bits are set, so an early exit would mispredict.
+    bits(hash).fold(0, |missing, (word, bit)| missing | !block[word] & bit) == 0
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! The index stores a 127-bit hash of each id and its owner instead of the id itself. The probability of any
-//! collision among a billion ids is 3·10⁻²¹.
+//! Unless an id is appended, the index stores a 127-bit hash of the id and its owner instead of the id itself.
+//! The probability of any collision among a billion ids is 3·10⁻²¹.
 
 use crate::answer::StoredAnswer;
 use twox_hash::XxHash3_64;
@@ -15,6 +15,57 @@ pub enum IdOwner {
     Participant(ParticipantId),
 }
 
+impl IdOwner {
+    #[inline]
+    pub(crate) fn kind(self) -> IdKind {
+        match self {
+            Self::Session(_) => IdKind::Order,
+            Self::Participant(_) => IdKind::Ledger,
+        }
+    }
+
+    /// The owner's number among the owners of its kind.
+    #[inline]
+    pub(crate) fn number(self) -> u32 {
+        match self {
+            Self::Session(SessionId(number)) | Self::Participant(ParticipantId(number)) => number,
+        }
+    }
+}
+
+/// The two kinds of ids, which never share a table or a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IdKind {
+    /// Client order ids, which expire.
+    Order,
+    /// Ledger ids, which never expire and are stored with an answer.
+    Ledger,
+}
+
+impl IdKind {
+    pub(crate) const ALL: [Self; 2] = [Self::Order, Self::Ledger];
+
+    pub(crate) fn owner(self, number: u32) -> IdOwner {
+        match self {
+            Self::Order => IdOwner::Session(SessionId(number)),
+            Self::Ledger => IdOwner::Participant(ParticipantId(number)),
+        }
+    }
+
+    /// The number of words in a hashed entry: two of the hash, the command, and three of any answer.
+    pub(crate) fn hashed_words(self) -> usize {
+        match self {
+            Self::Order => 3,
+            Self::Ledger => 6,
+        }
+    }
+
+    /// The number of words in an appended entry. The id takes one word more than its hash.
+    pub(crate) fn appended_words(self) -> usize {
+        self.hashed_words() + 1
+    }
+}
+
 /// The bit in a hash's low word that is set for ledger ids and clear for order ids. Filters and tables index
 /// by the other bits.
 const OF_LEDGER: u64 = 1 << 63;
@@ -27,9 +78,9 @@ pub(crate) struct IdHash {
 }
 
 impl IdHash {
-    /// Whether this is the id of a ledger request, which never expires.
-    pub(crate) fn is_of_ledger(self) -> bool {
-        self.low & OF_LEDGER != 0
+    #[inline]
+    pub(crate) fn kind(self) -> IdKind {
+        if self.low & OF_LEDGER == 0 { IdKind::Order } else { IdKind::Ledger }
     }
 }
 
@@ -103,7 +154,7 @@ mod tests {
         let hash = hasher.hash(session(1), id("a"));
         assert_eq!(hasher.hash(session(1), id("a")), hash);
         let participant = IdOwner::Participant(ParticipantId(1));
-        assert!(!hash.is_of_ledger() && hasher.hash(participant, id("a")).is_of_ledger());
+        assert_eq!([hash, hasher.hash(participant, id("a"))].map(IdHash::kind), IdKind::ALL);
         for other in [
             hasher.hash(session(2), id("a")),
             hasher.hash(session(1), id("b")),

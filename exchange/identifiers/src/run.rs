@@ -13,7 +13,7 @@ use crate::answer::StoredAnswer;
 use crate::days::Age;
 use crate::filter::Filter;
 use crate::hash::{IdHash, UsedId};
-use crate::storage::IdFile;
+use crate::storage::{IdFile, damaged};
 use memory::ReservedVec;
 use std::hash::Hasher;
 use std::io;
@@ -105,10 +105,6 @@ impl End {
     fn checksum(&self) -> u32 {
         crc32fast::hash(&self.as_bytes()[..END_LEN - 2 * size_of::<u32>()])
     }
-}
-
-fn damaged(reason: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 /// An open, immutable file of ids sorted by hash. Its block index and Bloom filter are held in memory.

@@ -2,6 +2,7 @@
 
 use rustix::fs::{Advice, FlockOperation, fadvise, flock};
 use rustix::io::{Errno, ReadWriteFlags, preadv2};
+use std::cmp::Ordering;
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSliceMut};
 use std::num::NonZeroU64;
@@ -10,6 +11,15 @@ use std::path::{Path, PathBuf};
 
 /// The lock file that gives one process exclusive use of the directory.
 const LOCK: &str = "LOCK";
+
+/// The error for a file whose contents are invalid.
+pub(crate) fn damaged(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
+
+fn truncated() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the file has been truncated")
+}
 
 /// A directory for the files of one index.
 pub trait IdStorage {
@@ -33,6 +43,14 @@ pub trait IdStorage {
     /// # Errors
     /// The file does not exist, or another I/O error occurs.
     fn open(&self, name: &str) -> io::Result<Self::File>;
+
+    /// Opens a file to append after its first `length` bytes, and discards any others. If `length` is 0, a
+    /// missing file is created.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::NotFound`] if the file is missing, [`io::ErrorKind::UnexpectedEof`] if it is shorter
+    /// than `length`, or another I/O error.
+    fn open_for_append(&mut self, name: &str, length: u64) -> io::Result<Self::File>;
 
     /// Atomically renames a file, replacing any file named `to`. On return, all entries of the directory are
     /// durable. An earlier crash leaves either the old name or the new one.
@@ -128,6 +146,18 @@ impl IdStorage for Directory {
         Ok(DiskFile { file, length })
     }
 
+    fn open_for_append(&mut self, name: &str, length: u64) -> io::Result<DiskFile> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(length == 0).truncate(false);
+        let file = options.open(self.path.join(name))?;
+        match file.metadata()?.len().cmp(&length) {
+            Ordering::Less => return Err(truncated()),
+            Ordering::Equal => {}
+            Ordering::Greater => file.set_len(length)?,
+        }
+        Ok(DiskFile { file, length })
+    }
+
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         atomic_file::rename(&self.path.join(from), &self.path.join(to))
     }
@@ -168,9 +198,7 @@ impl IdFile for DiskFile {
             Ok(read) if read == to.len() => Ok(()),
             // A short read can also mean that the file was truncated. Treating that as a cache miss would
             // make the caller retry forever.
-            Ok(_) if self.file.metadata()?.len() < from + to.len() as u64 => {
-                Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file has been truncated"))
-            }
+            Ok(_) if self.file.metadata()?.len() < from + to.len() as u64 => Err(truncated()),
             // Some or all pages are not cached. Ask the kernel to read them in the background.
             Ok(_) | Err(Errno::AGAIN) => {
                 fadvise(&self.file, from, NonZeroU64::new(to.len() as u64), Advice::WillNeed)?;
@@ -198,6 +226,17 @@ mod tests {
             let error = file.read_cached(&mut [0; 4_096], 4_096).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
         }
+    }
+
+    #[test]
+    fn appending_continues_at_the_given_length_only_if_the_file_has_that_much() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut storage = Directory::open(directory.path()).unwrap();
+        assert_eq!(storage.open_for_append("a", 1).unwrap_err().kind(), io::ErrorKind::NotFound);
+        storage.open_for_append("a", 0).unwrap().append(b"abcde").unwrap();
+        storage.open_for_append("a", 2).unwrap().append(b"x").unwrap();
+        assert_eq!(storage.open_for_append("a", 4).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        assert_eq!(std::fs::read(directory.path().join("a")).unwrap(), b"abx");
     }
 
     #[test]

@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
+mod appended;
 mod disk;
 mod history;
 mod live_copy;
 mod model;
+mod released;
+mod subject;

@@ -1,14 +1,12 @@
 //! The index beside a `BTreeMap`, over a disk that fails, is full, and loses what was not synced.
 
-use crate::disk;
-use crate::disk::Disk;
 use crate::history;
-use crate::history::{History, Step};
-use identifiers::{IdIndexError, IdLookup, IdReader, IndexLimits, OrderIds, PublishedIds};
+use crate::history::Step;
+use crate::subject::{CLUSTER, Subject};
+use identifiers::{IdIndexError, IdLookup, IndexLimits, OrderIds, PublishedIds};
 use proptest::prelude::*;
-use wire::{Event, Outbound, Seq};
+use wire::{Outbound, Rules, Seq};
 
-const CLUSTER: u64 = 7;
 /// So small that everything happens all the time.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 6, waiting_tables: 3, filter_bytes: 256 };
 
@@ -37,76 +35,19 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// The index with its disk, and the events that it gets.
-struct Subject {
-    disk: Disk,
-    ids: OrderIds<Disk>,
-    reader: IdReader<disk::File>,
-    history: History,
-}
-
-impl Subject {
-    fn new() -> Self {
-        let (disk, published) = (Disk::default(), PublishedIds::default());
-        let ids = OrderIds::open(disk.clone(), CLUSTER, [1, 2], LIMITS, published.clone()).unwrap();
-        Self { disk, ids, reader: IdReader::new(published), history: History::default() }
-    }
-
-    /// Starts again with what the disk has kept, and applies the missing events.
-    fn restart(&mut self) {
-        let published = PublishedIds::default();
-        self.ids = OrderIds::open(self.disk.clone(), CLUSTER, [3, 4], LIMITS, published.clone()).unwrap();
-        self.reader = IdReader::new(published);
-        let applied = self.ids.applied();
-        assert!(self.ids.complete_to() <= applied.cause.seq);
-        if applied.last > Outbound(0) {
-            let last = Event::read(&self.history.events[applied.last.0 as usize - 1]).unwrap();
-            assert_eq!(last.cause(), applied.cause);
-        }
-        self.apply_missing();
-    }
-
-    fn apply_missing(&mut self) {
-        let missing = &self.history.events[self.ids.applied().last.0 as usize..];
-        let mut batch = self.ids.batch();
-        for bytes in missing {
-            batch.handle_event(&Event::read(bytes).unwrap()).unwrap();
-        }
-    }
-
-    /// Returns false if the disk has refused something.
-    fn write(&mut self, merged_ids: usize) -> bool {
-        match self.ids.write(merged_ids) {
-            Ok(_) => true,
-            Err(IdIndexError::Unwritable(_)) => false,
-            Err(IdIndexError::Damaged(error)) => panic!("nothing has damaged a file: {error}"),
-        }
-    }
-
-    fn check(&mut self) {
-        let complete_to = self.reader.refresh().unwrap();
-        let last = self.ids.applied().cause.seq;
-        assert_eq!(complete_to, Seq(last.0.saturating_sub(1)));
-        for (owner, id) in history::all_ids() {
-            let found = loop {
-                match self.reader.find(owner, id) {
-                    IdLookup::Loading => {}
-                    IdLookup::Used(command) => break Some(command),
-                    IdLookup::Unused => break None,
-                    IdLookup::Unreadable => panic!("nothing has damaged a file"),
-                }
-            };
-            assert_eq!(found, self.history.used.get(&(owner, id)).copied(), "{id} of {owner:?}");
-        }
-    }
-}
-
 proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_index_knows_every_used_id_whatever_happens_to_its_disk(acts in prop::collection::vec(act(), 1..150)) {
-        let mut subject = Subject::new();
+    fn the_index_knows_every_used_id_whatever_happens_to_its_disk(
+        acts in prop::collection::vec(act(), 1..150),
+        // The smaller limit leaves memory for only one chunk of appended ids.
+        filter_bytes in prop::sample::select(vec![LIMITS.filter_bytes, 1 << 16, 1 << 16]),
+        first_rules in 9_u32..=10,
+    ) {
+        let mut subject = Subject::new(IndexLimits { filter_bytes, ..LIMITS });
+        subject.history.apply(&Step::Activate(Rules(first_rules)));
+        subject.apply_missing();
         for act in acts {
             match act {
                 Act::Step(step) => {
@@ -139,12 +80,15 @@ proptest! {
         prop_assert_eq!(size.unwritten, 0);
         prop_assert!(size.files < 2 * 4 * 5, "{:?}", size);
         prop_assert_eq!(subject.disk.file_count() as u64, size.files + 1);
+        subject.restart();
+        subject.check();
+        prop_assert_eq!(subject.ids.size().ids, size.ids);
     }
 }
 
 #[test]
 fn an_index_with_a_damaged_file_is_set_up_again_from_the_events() {
-    let mut subject = Subject::new();
+    let mut subject = Subject::new(LIMITS);
     let add = |subject: &mut Subject, from: u8| {
         for id in from..from + 20 {
             subject.history.apply(&Step::NewOrder { session: 0, id });
@@ -178,7 +122,7 @@ fn an_index_with_a_damaged_file_is_set_up_again_from_the_events() {
 
 #[test]
 fn ids_stay_in_memory_up_to_a_limit_while_the_disk_is_full() {
-    let mut subject = Subject::new();
+    let mut subject = Subject::new(LIMITS);
     subject.disk.set_full(true);
     let mut id = 0;
     while !subject.ids.is_full() {
@@ -197,7 +141,7 @@ fn ids_stay_in_memory_up_to_a_limit_while_the_disk_is_full() {
 
 #[test]
 fn the_index_of_another_cluster_is_refused() {
-    let mut subject = Subject::new();
+    let mut subject = Subject::new(LIMITS);
     subject.ids.write_state().unwrap();
     let opened = OrderIds::open(subject.disk, CLUSTER + 1, [1, 2], LIMITS, PublishedIds::default());
     assert!(opened.is_err_and(|error| error.to_string().contains("cluster")));

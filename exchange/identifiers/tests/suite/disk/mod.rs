@@ -108,6 +108,10 @@ impl Disk {
         self.state().files[name].lock().unwrap().bytes[at] ^= 4;
     }
 
+    pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {
+        self.state().files[name].lock().unwrap().bytes.clone()
+    }
+
     pub(crate) fn names(&self) -> Vec<String> {
         self.state().files.keys().cloned().collect()
     }
@@ -137,6 +141,22 @@ impl IdStorage for Disk {
     fn open(&self, name: &str) -> io::Result<File> {
         let content = self.state().files.get(name).cloned().ok_or(io::ErrorKind::NotFound)?;
         Ok(File { disk: self.clone(), content })
+    }
+
+    fn open_for_append(&mut self, name: &str, length: u64) -> io::Result<File> {
+        if length == 0 && !self.state().files.contains_key(name) {
+            return self.create(name);
+        }
+        self.state().use_call()?;
+        let file = self.open(name)?;
+        let mut content = file.content.lock().unwrap();
+        if content.bytes.len() < length as usize {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        content.bytes.truncate(length as usize);
+        content.synced = content.synced.min(length as usize);
+        drop(content);
+        Ok(file)
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {

@@ -7,7 +7,7 @@ use wire::command::{CommandKind, HoldAction, TransferMode};
 use wire::event::{
     self, Accepted, AccountOpened, CancelReason, Cancelled, CopyOf, DayEnded, EventBody, EventMetadata,
     Filled, HoldResolved, LegPosted, Liquidity, MoneyTransferred, OrderStatus, OrderView, PublishingEngine,
-    RejectReason, Rejected, Replaced, SessionAssigned, TransferRejected, TransferRepeated,
+    RejectReason, Rejected, Replaced, RulesActivated, SessionAssigned, TransferRejected, TransferRepeated,
 };
 use wire::terms::{Side, Terms};
 use wire::*;
@@ -46,6 +46,15 @@ pub(crate) enum Step {
         id: u8,
         outcome: Outcome,
     },
+    /// New orders, or transfers, whose ids ascend from `first` in steps of `stride`.
+    Count {
+        session: u8,
+        is_ledger: bool,
+        first: u8,
+        stride: u8,
+        count: u8,
+    },
+    Activate(Rules),
     /// The time of a hold is over.
     ExpireHold,
     /// Events of other commands.
@@ -89,6 +98,10 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         2 => (0_u8..2, 0_u8..4).prop_map(|(session, participant)| Step::Assign { session, participant }),
         8 => (0_u8..2, 0..IDS, outcome())
             .prop_map(|(session, id, outcome)| Step::Request { session, id, outcome }),
+        5 => (0_u8..2, any::<bool>(), 0..IDS, 1_u8..3, 2_u8..12).prop_map(
+            |(session, is_ledger, first, stride, count)| Step::Count { session, is_ledger, first, stride, count }
+        ),
+        1 => (9_u32..=10).prop_map(|rules| Step::Activate(Rules(rules))),
         1 => Just(Step::ExpireHold),
         1 => Just(Step::Pass),
     ]
@@ -111,6 +124,7 @@ pub(crate) struct History {
     pub(crate) used: BTreeMap<(IdOwner, ClOrdId), Seq>,
     participants: BTreeMap<SessionId, ParticipantId>,
     open: Vec<(SessionId, OrderView)>,
+    rules: u32,
     seq: Seq,
 }
 
@@ -137,6 +151,28 @@ impl History {
             self.used.insert(key, Seq(order.0));
         }
         is_free
+    }
+
+    fn new_order(&mut self, session: SessionId, cl_ord_id: ClOrdId) {
+        let order = OrderView {
+            order: OrderId(self.seq.0),
+            terms: Terms::limit(InstrumentId(1), Side::Buy, Price(10), Qty(5)),
+            status: OrderStatus::New,
+            reserved: [0; 3],
+            cum: Qty(0),
+            leaves: Qty(5),
+            notional: Notional(0),
+            cl_ord_id,
+            account: AccountId(0),
+        };
+        if self.take(session, cl_ord_id, order.order) {
+            self.report(session, &Accepted { order });
+            self.copy_last();
+            self.open.push((session, order));
+        } else {
+            let (original, reason) = (OrderId(1), RejectReason::DuplicateClOrdId);
+            self.report(session, &Rejected { order, original, reason, reserved: [0; 7] });
+        }
     }
 
     fn request(&mut self, session: SessionId, id: ClOrdId, outcome: Outcome) {
@@ -228,26 +264,7 @@ impl History {
         let at = |at: &u8| usize::from(*at) % self.open.len().max(1);
         match step {
             Step::NewOrder { session, id: number } => {
-                let (session, cl_ord_id) = (SessionId(u32::from(*session) + 1), id(*number));
-                let order = OrderView {
-                    order: OrderId(self.seq.0),
-                    terms: Terms::limit(InstrumentId(1), Side::Buy, Price(10), Qty(5)),
-                    status: OrderStatus::New,
-                    reserved: [0; 3],
-                    cum: Qty(0),
-                    leaves: Qty(5),
-                    notional: Notional(0),
-                    cl_ord_id,
-                    account: AccountId(0),
-                };
-                if self.take(session, cl_ord_id, order.order) {
-                    self.report(session, &Accepted { order });
-                    self.copy_last();
-                    self.open.push((session, order));
-                } else {
-                    let (original, reason) = (OrderId(1), RejectReason::DuplicateClOrdId);
-                    self.report(session, &Rejected { order, original, reason, reserved: [0; 7] });
-                }
+                self.new_order(SessionId(u32::from(*session) + 1), id(*number));
             }
             Step::Replace { at: place, id: number, fills } => {
                 let at = at(place);
@@ -317,12 +334,34 @@ impl History {
             Step::Request { session, id: number, outcome } => {
                 self.request(SessionId(u32::from(*session) + 1), id(*number), *outcome);
             }
+            &Step::Count { session, is_ledger, first, stride, count } => {
+                for id in (first..IDS).step_by(stride.into()).take(count.into()) {
+                    let transfer = Step::Request { session, id, outcome: Outcome::Transferred };
+                    self.apply(&if is_ledger { transfer } else { Step::NewOrder { session, id } });
+                }
+            }
+            Step::Activate(rules) => {
+                self.rules = self.rules.max(rules.0);
+                self.report(SessionId(0), &RulesActivated { rules: Rules(self.rules), reserved: [0; 4] });
+            }
             Step::ExpireHold => self.end_hold(SessionId(1), ClOrdId::default(), HoldAction::Expire),
             Step::Pass => {
                 let body = event::TradingDayBegan { since: Nanos(1) };
                 self.report(SessionId(0), &body);
             }
         }
+    }
+
+    /// Enters an order that stays open, unless its id is used.
+    pub(crate) fn enter(&mut self, session: SessionId, id: ClOrdId) {
+        self.seq = Seq(self.seq.0 + 1);
+        self.new_order(session, id);
+    }
+
+    /// Transfers money, unless the id is used.
+    pub(crate) fn transfer(&mut self, session: SessionId, id: ClOrdId) {
+        self.seq = Seq(self.seq.0 + 1);
+        self.request(session, id, Outcome::Transferred);
     }
 
     /// Session 3 gets copies.

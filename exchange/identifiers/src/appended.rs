@@ -244,7 +244,12 @@ impl<F: IdFile> AppendedIds<F> {
 
     /// Finds an id without waiting for the disk: see [`IdFile::read_cached`].
     #[inline]
-    pub(crate) fn find(&self, owner: IdOwner, id: OrderedId, hash: IdHash) -> io::Result<Option<AppendedId>> {
+    pub(crate) fn find(
+        &self,
+        owner: IdOwner,
+        id: OrderedId,
+        hash: impl FnOnce() -> IdHash,
+    ) -> io::Result<Option<AppendedId>> {
         match self.block_for(owner, id) {
             Some(block) if block.may_contain(id, hash) => self.find_in_block(block, id),
             _ => Ok(None),

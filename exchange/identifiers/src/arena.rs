@@ -30,22 +30,34 @@ impl Arena {
         self.slabs[rows.div_ceil(ROWS_PER_SLAB)..].fill_with(OnceLock::new);
     }
 
-    #[inline]
+    #[inline(always)]
     fn row(&self, index: usize) -> &[AtomicU64] {
         let slab = self.slabs[index / ROWS_PER_SLAB].get().expect("only rows that were written are read");
         &slab[index % ROWS_PER_SLAB * self.words_per_row..][..self.words_per_row]
     }
 
+    #[cold]
+    fn allocate(&self, slab: usize) {
+        self.slabs[slab].get_or_init(|| Unforked::new((0..self.slab_words).map(|_| 0.into()).collect()));
+    }
+
     /// Stores as many of `words` as a row holds.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn write<const N: usize>(&self, index: usize, words: [u64; N]) {
-        self.slabs[index / ROWS_PER_SLAB]
-            .get_or_init(|| Unforked::new((0..self.slab_words).map(|_| AtomicU64::new(0)).collect()));
-        self.row(index).iter().zip(words).for_each(|(to, word)| to.store(word, Ordering::Relaxed));
+        if self.slabs[index / ROWS_PER_SLAB].get().is_none() {
+            self.allocate(index / ROWS_PER_SLAB);
+        }
+        // A loop of constant length is unrolled, which keeps the words in registers.
+        let row = self.row(index);
+        for (at, word) in words.into_iter().enumerate() {
+            if let Some(to) = row.get(at) {
+                to.store(word, Ordering::Relaxed);
+            }
+        }
     }
 
     /// Loads the first `N` words of a row that was written. Words beyond the row's end are 0.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn read<const N: usize>(&self, index: usize) -> [u64; N] {
         let row = self.row(index);
         std::array::from_fn(|at| row.get(at).map_or(0, |word| word.load(Ordering::Relaxed)))

@@ -152,13 +152,14 @@ impl Block {
         size_of::<Self>() + usize::from(self.entry.filter_len)
     }
 
-    /// Returns `false` if the block certainly lacks this id. Only a filter can be mistaken about `true`.
+    /// Returns `false` if the block certainly lacks this id. Only a filter can be mistaken about `true`. `hash`
+    /// is called only if there is a filter to ask.
     #[inline]
-    pub(crate) fn may_contain(&self, id: OrderedId, hash: IdHash) -> bool {
+    pub(crate) fn may_contain(&self, id: OrderedId, hash: impl FnOnce() -> IdHash) -> bool {
         let Entry { first, last, .. } = self.entry;
         (first..=last).contains(&id)
             && match &self.filter {
-                Some(filter) => filter.may_contain(hash),
+                Some(filter) => filter.may_contain(hash()),
                 None => first.differing_suffix(last).is_none_or(|digits| id.ends_in_digits(digits)),
             }
     }
@@ -249,7 +250,7 @@ mod tests {
     }
 
     fn may_contain(block: &Block, id: OrderedId) -> bool {
-        block.may_contain(id, HASHER.hash(OWNER, id.to_id()))
+        block.may_contain(id, || HASHER.hash(OWNER, id.to_id()))
     }
 
     #[test]

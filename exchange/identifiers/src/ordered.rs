@@ -19,7 +19,7 @@ pub(crate) struct OrderedId {
 }
 
 impl OrderedId {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn new(id: ClOrdId) -> Self {
         let [a, b, c, d, rest @ ..]: [u8; ClOrdId::MAX] = zerocopy::transmute!(id);
         let (head, rest) = (u128::from(u32::from_be_bytes([a, b, c, d])), u128::from_be_bytes(rest));
@@ -47,6 +47,11 @@ impl OrderedId {
     #[inline]
     pub(crate) fn from_words([high, middle, low]: [u64; 3]) -> Self {
         Self { high, middle, low }
+    }
+
+    #[inline]
+    pub(crate) fn to_words(self) -> [u64; 3] {
+        [self.high, self.middle, self.low]
     }
 
     /// How many characters at the end differ between this id and `other`, if those are at most eight.

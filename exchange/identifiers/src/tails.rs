@@ -5,7 +5,7 @@ use crate::arena::Arena;
 use crate::hash::{IdKind, IdOwner};
 use crate::ordered::{AppendedId, OrderedId};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 /// A tail takes its rows from the arena in extents. Their lengths double from the shortest to the longest, so
 /// that an owner with few ids wastes little memory.
@@ -14,9 +14,11 @@ const LONGEST_EXTENT: usize = 1 << 12;
 /// A chunk has one tail for this many of its ids. With more owners, most tails would be too short to be
 /// written.
 const IDS_PER_TAIL: usize = 256;
+/// The factor of Fibonacci hashing, which spreads similar numbers over the upper bits of the product.
+const SCATTER: u64 = 0x9E37_79B9_7F4A_7C15;
 
 /// The extent that holds the id at `position` of a tail, and the id's offset in that extent.
-#[inline]
+#[inline(always)]
 fn extent_of(position: usize) -> (usize, usize) {
     const DOUBLINGS: usize = (LONGEST_EXTENT / SHORTEST_EXTENT).ilog2() as usize;
     match position {
@@ -31,8 +33,12 @@ fn extent_of(position: usize) -> (usize, usize) {
 /// One owner's ascending ids.
 struct Tail {
     owner: IdOwner,
-    /// The owner's highest appended id in earlier chunks.
-    floor: OrderedId,
+    /// The owner's highest appended id, in this chunk or an earlier one. Only the writer may use it, because
+    /// its words do not change together.
+    highest: [AtomicU64; 3],
+    /// A tiny filter, with one bit set for each id. Even random ids form a tail, of the dozen that were the
+    /// highest so far. The filter spares nearly all of their lookups the search of that tail.
+    filter: [AtomicU64; 4],
     /// The number of ids. The writer stores it last, which publishes an id.
     len: AtomicUsize,
     /// The arena row at which each extent starts.
@@ -40,7 +46,15 @@ struct Tail {
 }
 
 impl Tail {
+    /// The word of the filter, and the bit in it, that stand for this id.
     #[inline]
+    fn filter_bit(&self, id: OrderedId) -> (&AtomicU64, u64) {
+        let [_, middle, low] = id.to_words();
+        let bit = (middle.rotate_left(4) ^ low).wrapping_mul(SCATTER) >> 56;
+        (&self.filter[bit as usize / 64], 1 << (bit % 64))
+    }
+
+    #[inline(always)]
     fn row_of(&self, position: usize) -> usize {
         let (extent, offset) = extent_of(position);
         self.extents[extent].load(Ordering::Relaxed) + offset
@@ -82,7 +96,7 @@ impl Tails {
     /// The owner's tail, or else the free slot where it belongs.
     #[inline]
     fn tail(&self, owner: IdOwner) -> Result<&Tail, &OnceLock<Tail>> {
-        let mut at = (u64::from(owner.number()).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as usize;
+        let mut at = (u64::from(owner.number()).wrapping_mul(SCATTER) >> 32) as usize;
         loop {
             let slot = &self.slots[at & (self.slots.len() - 1)];
             match slot.get() {
@@ -93,14 +107,14 @@ impl Tails {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn id_at(&self, tail: &Tail, position: usize) -> OrderedId {
         OrderedId::from_words(self.rows.read(tail.row_of(position)))
     }
 
     /// Appends an id to its owner's tail. Returns `false` if the id is not above the owner's highest, or if
     /// too many other owners have a tail. `floor` must give the owner's highest appended id in earlier chunks.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append(&self, owner: IdOwner, new: AppendedId, floor: impl FnOnce() -> OrderedId) -> bool {
         let tail = match self.tail(owner) {
             Ok(tail) => tail,
@@ -108,13 +122,17 @@ impl Tails {
             Err(free) => free.get_or_init(|| {
                 self.owners.fetch_add(1, Ordering::Relaxed);
                 let extents = (0..self.extents_per_tail).map(|_| AtomicUsize::new(0)).collect();
-                Tail { owner, floor: floor(), len: AtomicUsize::new(0), extents }
+                let highest = floor().to_words().map(AtomicU64::new);
+                Tail { owner, highest, filter: Default::default(), len: AtomicUsize::new(0), extents }
             }),
         };
-        let len = tail.len.load(Ordering::Relaxed);
-        if new.id <= len.checked_sub(1).map_or(tail.floor, |last| self.id_at(tail, last)) {
+        if new.id <= OrderedId::from_words(tail.highest.each_ref().map(|word| word.load(Ordering::Relaxed))) {
             return false;
         }
+        tail.highest.iter().zip(new.id.to_words()).for_each(|(to, word)| to.store(word, Ordering::Relaxed));
+        let (word, bit) = tail.filter_bit(new.id);
+        word.store(word.load(Ordering::Relaxed) | bit, Ordering::Relaxed);
+        let len = tail.len.load(Ordering::Relaxed);
         if let (extent, 0) = extent_of(len) {
             let rows = len.clamp(SHORTEST_EXTENT, LONGEST_EXTENT);
             tail.extents[extent].store(self.taken_rows.fetch_add(rows, Ordering::Relaxed), Ordering::Relaxed);
@@ -128,7 +146,8 @@ impl Tails {
     pub(crate) fn find(&self, owner: IdOwner, id: OrderedId) -> Option<AppendedId> {
         let tail = self.tail(owner).ok()?;
         let mut last = tail.len.load(Ordering::Acquire).checked_sub(1)?;
-        if id > self.id_at(tail, last) {
+        let (word, bit) = tail.filter_bit(id);
+        if word.load(Ordering::Relaxed) & bit == 0 || id > self.id_at(tail, last) {
             return None;
         }
         // A cancel or a retry mostly names a recent id, so search backwards in growing steps, and then bisect.

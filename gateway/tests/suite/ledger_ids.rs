@@ -68,6 +68,55 @@ fn under_rules_6_a_request_with_a_forgotten_id_is_refused() {
     repeat_forgotten_requests(Rules(6));
 }
 
+#[test]
+fn an_evicted_transfer_gets_its_first_answer_after_the_upgrade_although_its_events_are_deleted() {
+    let index = FollowedIndex::default();
+    let mut ids = index.open();
+    let engine = Limits { resting_orders: 64, names: REMEMBERED, ..Limits::default() };
+    let followed_ids = Some(index.clone());
+    let mut harness =
+        Harness::with(HarnessConfig { followed_ids, engine, rules: Rules(9), ..HarnessConfig::default() });
+    harness.log_on([0]);
+    expect(&mut harness, 0, ("UA", "5001=open|5002=alice"), "5015=0");
+    expect(&mut harness, 0, ("UT", "5001=fund|5003=11|5004=alice|5005=100|15=USD"), "5015=0");
+    let send = |harness: &mut Harness, id: u32, report| {
+        expect(harness, 0, ("UT", &transfer(&id.to_string())), report)
+    };
+    let send_new = |harness: &mut Harness, ids: &mut OrderIds<Disk>, first: u32| {
+        for id in first..first + 2 * REMEMBERED {
+            send(harness, id, "5015=0");
+            follow(ids, harness);
+        }
+    };
+    // `follow` never goes back to an event that the index has applied, as if the loggers had deleted it.
+    let restart = |mut ids: OrderIds<Disk>| {
+        ids.write_state().unwrap();
+        let applied = ids.applied();
+        drop(ids);
+        index.disk.lose_power(7);
+        let ids = index.open();
+        assert_eq!(ids.applied(), applied, "the index must not be rebuilt from the events");
+        ids
+    };
+    send_new(&mut harness, &mut ids, 90_000);
+    let mut ids = restart(ids);
+
+    // The ids that are appended lie below the old ones, which so are above the highest that the index knows.
+    harness.activate(Rules(10));
+    send_new(&mut harness, &mut ids, 10_000);
+    let is_appended = |name: &String| index.disk.bytes(name).starts_with(b"LSIDAPP");
+    assert!(index.disk.names().iter().any(is_appended));
+    let mut ids = restart(ids);
+    for id in [90_000, 90_100, 10_000, 10_020] {
+        send(&mut harness, id, "5015=1");
+        let other = transfer(&(id + 1).to_string()).replace("0.01", "0.02");
+        expect(&mut harness, 0, ("UT", &other), "5015=8|5024=47");
+        follow(&mut ids, &harness);
+    }
+    // Only 513 transfers of 0.01 have left the account, with this one.
+    send(&mut harness, 50_000, "5015=0|5019=94.8700");
+}
+
 fn repeat_forgotten_requests(rules: Rules) {
     let again = |first: &'static str| match first {
         _ if !rules.recalls_forgotten_ids() => "5015=8|5024=2",

@@ -134,25 +134,28 @@ impl LatencyTracker {
         }
     }
 
-    /// Stores the arrival time of the command that was sent as `number`, if its kind is measured.
-    pub(crate) fn handle_sent(&mut self, number: u64, header: &FrameHeader) {
+    /// Stores the arrival time of a command, if its kind is measured.
+    pub(crate) fn handle_sent(&mut self, header: &FrameHeader) {
         let is_order = self.measured_kinds.contains(&header.kind);
-        let slot = self.slot(number);
+        let slot = self.slot({ header.source_seq }.0);
         self.arrived[slot] = if is_order { header.timestamp } else { Nanos(0) };
     }
 
-    /// Records that the command which this gateway sent as `number` has appeared in the sequenced log.
-    pub(crate) fn handle_sequenced(&mut self, number: u64, header: &FrameHeader) {
-        let arrived = self.arrived[self.slot(number)];
-        if arrived == Nanos(0) {
-            return;
+    /// Records that a frame of this gateway's commands has appeared in the sequenced log.
+    pub(crate) fn handle_sequenced(&mut self, header: &FrameHeader) {
+        let numbers = header.first_source_seq().0..{ header.source_seq }.0 + 1;
+        for (number, seq) in numbers.zip(header.first_seq().0..) {
+            let arrived = self.arrived[self.slot(number)];
+            if arrived == Nanos(0) {
+                continue;
+            }
+            // A command can be sequenced again after a failover. Count only the first time.
+            if number > self.sequenced {
+                self.sequenced = number;
+                self.record(LatencyStage::Stamped, arrived, header.timestamp);
+            }
+            self.orders.push_back(SequencedOrder { seq: Seq(seq), arrived, answered: false });
         }
-        // A command can be sequenced again after a failover. Count only the first time.
-        if number > self.sequenced {
-            self.sequenced = number;
-            self.record(LatencyStage::Stamped, arrived, header.timestamp);
-        }
-        self.orders.push_back(SequencedOrder { seq: header.sequence, arrived, answered: false });
     }
 
     /// Records the commit latency of the command that this gateway sent as `number`.
@@ -200,14 +203,14 @@ mod tests {
     use wire::frame::{self, Origin};
     use wire::{CommandKind, Incarnation, MAX_FRAME_LEN, NodeId, SourceSeq};
 
-    /// Builds the header of a command that arrived at `received`, and got sequence number `place` after
+    /// Builds the header of command `number`, which arrived at `received`, and got sequence number `place` after
     /// another `later` nanoseconds.
-    fn header(order: bool, received: u64, later: u64, place: u64) -> FrameHeader {
+    fn header(number: u64, order: bool, received: u64, later: u64, place: u64) -> FrameHeader {
         let mut bytes = [0; MAX_FRAME_LEN];
         let origin = Origin {
             source: NodeId(5),
             incarnation: Incarnation(1),
-            source_seq: SourceSeq(1),
+            source_seq: SourceSeq(number),
             received: Nanos(received),
         };
         frame::write(&mut bytes, origin, &EpochOpen {});
@@ -227,12 +230,12 @@ mod tests {
     #[test]
     fn an_order_is_counted_once_at_each_stage_and_other_commands_are_not() {
         let mut tracker = LatencyTracker::new(8, 0x20..=0x22, LatencyHistograms::default());
-        tracker.handle_sent(1, &header(false, 100, 0, 0));
-        tracker.handle_sent(2, &header(true, 100, 0, 0));
+        tracker.handle_sent(&header(1, false, 100, 0, 0));
+        tracker.handle_sent(&header(2, true, 100, 0, 0));
         tracker.begin_cycle(Nanos(200));
         assert_eq!(counts(&tracker), [0; 4]);
-        tracker.handle_sequenced(1, &header(false, 100, 50, 70));
-        tracker.handle_sequenced(2, &header(true, 100, 50, 71));
+        tracker.handle_sequenced(&header(1, false, 100, 50, 70));
+        tracker.handle_sequenced(&header(2, true, 100, 50, 71));
         assert_eq!(counts(&tracker), [1, 0, 0, 0]);
         // The event comes before the commit, and waits for it.
         tracker.handle_event(Nanos(400), Seq(71), false);
@@ -250,11 +253,11 @@ mod tests {
     #[test]
     fn an_order_that_another_sequencer_stamps_again_is_not_counted_twice() {
         let mut tracker = LatencyTracker::new(8, 0x20..=0x22, LatencyHistograms::default());
-        tracker.handle_sent(1, &header(true, 100, 0, 0));
+        tracker.handle_sent(&header(1, true, 100, 0, 0));
         tracker.begin_cycle(Nanos(200));
-        tracker.handle_sequenced(1, &header(true, 100, 50, 70));
+        tracker.handle_sequenced(&header(1, true, 100, 50, 70));
         tracker.handle_new_epoch();
-        tracker.handle_sequenced(1, &header(true, 100, 600, 64));
+        tracker.handle_sequenced(&header(1, true, 100, 600, 64));
         tracker.handle_event(Nanos(1_000), Seq(64), true);
         tracker.begin_cycle(Nanos(1_100));
         assert_eq!(counts(&tracker), [1, 1, 0, 1]);

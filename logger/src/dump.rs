@@ -1,10 +1,11 @@
-//! Prints a journal, one line for each record.
+//! Prints a journal, one line for each command or event.
 
 use cluster::{Schema, text};
 use journal::{Expected, JournalError, Stream, scan};
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
+use wire::Seq;
 
 /// Why a dump ended early. The printed lines are valid.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +23,7 @@ pub enum DumpError {
 pub struct DumpSummary {
     /// Whether the journal holds frames or events.
     pub stream: Stream,
-    /// The number of lines printed, one per record.
+    /// The number of lines printed, one per command or event.
     pub lines: u64,
     /// Bytes of an incomplete record at the end of the journal; 0 if the dump ended before it.
     pub torn_bytes: u64,
@@ -45,11 +46,13 @@ pub fn dump(
     let (mut lines, mut reached, mut failed) = (0, false, None);
     let scanned = scan(dir, Expected::default(), from, &mut |seen| {
         let number = seen.position.seq.0;
-        if number >= from && number <= to {
-            let mut line = match seen.header.stream {
-                Stream::Frames => text::frame_line(schema, seen.message),
-                Stream::Events => text::event_line(schema, seen.message),
-            };
+        let wanted = match seen.header.stream {
+            _ if number < from => Vec::new(),
+            Stream::Frames => text::frame_lines(schema, seen.message, Seq(from)..=Seq(to)),
+            Stream::Events if number > to => Vec::new(),
+            Stream::Events => vec![text::event_line(schema, seen.message)],
+        };
+        for mut line in wanted {
             line.push('\n');
             if let Err(error) = out.write_all(line.as_bytes()) {
                 failed = Some(error);

@@ -189,12 +189,12 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                 Action::Apply(bytes) => {
                     let frame = Frame::read(bytes);
                     if let Ok(frame) = frame
-                        && frame.position().seq != next
+                        && frame.header().first_seq() != next
                     {
                         // We sent the peer a sample of our log's positions, and it resumes after the latest
                         // one that its log shares. That can be earlier than `next`, so rewind the acceptor to
                         // expect this frame.
-                        acceptor.expect_again(frame.position().seq);
+                        acceptor.expect_again(frame.header().first_seq());
                     }
                     append_frame(acceptor, log, frame, None, held_committed, before_first)
                         .map(|()| catch_up.handle_applied(now))
@@ -426,7 +426,7 @@ fn append_frame<L: Log>(
     }
     log.stage_frame(&frame, packed).map_err(|error| match error {
         JournalError::NoSpace { .. } => {
-            acceptor.expect_again(at.seq);
+            acceptor.expect_again(frame.header().first_seq());
             AppendError::DiskFull(error)
         }
         other => AppendError::Failed(other.into()),
@@ -441,10 +441,10 @@ fn truncate<L: Log>(
     overruling: &Frame<'_>,
     committed: Position,
 ) -> anyhow::Result<()> {
-    let by = overruling.position();
+    let by = Position { seq: last_common.next(), ..overruling.position() };
     // A corrupt local frame can look like a conflict. Exit instead of truncating; the next startup repairs
     // it.
-    let is_intact = |bytes| Frame::read(bytes).is_ok_and(|own| own.position().seq == by.seq);
+    let is_intact = |bytes| Frame::read(bytes).is_ok_and(|own| own.header().first_seq() == by.seq);
     anyhow::ensure!(
         log.get(by.seq.0).is_none_or(is_intact),
         "frame {} of this log is damaged: start this logger again",

@@ -39,7 +39,7 @@ pub trait Log {
     /// Lets the log store messages in their packed form, which earlier releases cannot read.
     fn start_packing(&mut self) {}
 
-    /// Returns the message with this sequence number, if the log holds it.
+    /// Returns the message that covers this sequence number, if the log holds it.
     fn get(&self, number: u64) -> Option<&[u8]>;
 
     /// The sequence number of the first unarchived message, or [`Log::next`] if there is none.
@@ -61,7 +61,7 @@ pub trait Log {
     /// The position of the last message. For events, only `seq` is set.
     fn last_position(&self) -> Position;
 
-    /// Returns the position of message `number`, if it is in the log or immediately precedes its first
+    /// Returns the position of command or event `number`, if it is in the log or immediately precedes its first
     /// message. For events, only `seq` is set.
     fn position_of(&self, number: u64) -> Option<Position>;
 
@@ -71,7 +71,7 @@ pub trait Log {
     /// Durably removes all messages after `number`.
     ///
     /// # Errors
-    /// [`JournalError::Truncation`] if `number` is outside the log. Any other error is fatal.
+    /// [`JournalError::Truncation`] if `number` is outside the log or within a frame. Any other error is fatal.
     fn truncate_after(&mut self, number: u64) -> Result<(), JournalError>;
 
     /// Saves a copy of the messages after sequence number `after`. Call this before truncating committed

@@ -178,8 +178,9 @@ fn copy(
     stop: &dyn Fn() -> bool,
 ) -> Result<(), TransferError> {
     let mut frames = client.fetch_log(after, upto)?;
+    let mut copied = 0_u64;
     while let Some(frame) = frames.next_frame()? {
-        let number = wire::Frame::read(frame).map_or(0, |frame| frame.position().seq.0);
+        let number = wire::Frame::read(frame).map_or(0, |frame| frame.header().first_seq().0);
         if log.next() > number {
             // The local log already has this sequence number, and both logs agree up to the previous frame.
             // Keep an identical frame; otherwise truncate from here.
@@ -196,7 +197,8 @@ fn copy(
             log.truncate_after(number - 1)?;
         }
         log.append(frame)?;
-        if number.is_multiple_of(FRAMES_PER_CHECK) && stop() {
+        copied += 1;
+        if copied.is_multiple_of(FRAMES_PER_CHECK) && stop() {
             break;
         }
     }

@@ -127,11 +127,11 @@ fn retransmit(
     let mut work = 0;
     let intact = |number| {
         let message = log.get(number)?;
-        let is_intact = wire::prelude::check(message).is_ok_and(|prelude| { prelude.number } == number);
-        if !is_intact {
+        let block = block_at(number, message);
+        if block.is_none() {
             on_damage(number);
         }
-        is_intact.then_some(message)
+        block
     };
     while let Some(transmit) = responder.poll_transmit(intact) {
         work += 1;
@@ -145,4 +145,41 @@ fn retransmit(
         }
     }
     Ok(work)
+}
+
+/// What the stream carries under `number`: the stored message, or a placeholder if it is a shared frame that
+/// ends with a later number. Returns `None` if the message is damaged, or does not cover that number.
+fn block_at(number: u64, message: &[u8]) -> Option<&[u8]> {
+    if { wire::prelude::check(message).ok()?.number } == number {
+        return Some(message);
+    }
+    wire::Frame::read_verified(message).ok()?.position_of(wire::Seq(number))?;
+    Some(wire::shared_frame::PLACEHOLDER)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::frame::{self, Origin};
+    use wire::shared_frame::{FrameBuilder, PLACEHOLDER};
+    use wire::{Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SourceSeq};
+
+    /// A placeholder in the place of a damaged frame would make the receiver skip that frame for good.
+    #[test]
+    fn only_an_intact_frame_gets_placeholders() {
+        let (mut builder, mut bytes) = (FrameBuilder::default(), [0; MAX_FRAME_LEN]);
+        for source_seq in (1..=3).map(SourceSeq) {
+            let origin =
+                Origin { source: NodeId(1), incarnation: Incarnation(1), source_seq, received: Nanos(0) };
+            let length = frame::write_any(&mut bytes, origin, 0x20, b"request");
+            assert!(builder.add(&Frame::read(&bytes[..length]).unwrap()));
+        }
+        let mut shared = builder.finish().unwrap().to_vec();
+        frame::stamp(&mut shared, Position::GENESIS, Epoch(1), Nanos(0));
+        let expected = [None, Some(PLACEHOLDER), Some(PLACEHOLDER), Some(&shared[..]), None];
+        assert_eq!([0, 1, 2, 3, 4].map(|number| block_at(number, &shared)), expected);
+        // The frame now claims to end with command 7.
+        shared[8] ^= 4;
+        assert!((0..9).all(|number| block_at(number, &shared).is_none()));
+    }
 }

@@ -58,8 +58,8 @@ pub(crate) fn copy(journal: &mut Journal, after: u64, overruled: Overruled) -> a
             journal.position_of(after).context("its beginning is archived")?,
         )?;
         let mut copy = open()?;
-        for number in after + 1..=last {
-            copy.append(journal.get(number).context("a record is missing")?)?;
+        while copy.next() <= last {
+            copy.append(journal.get(copy.next()).context("a record is missing")?)?;
         }
         copy.sync_now()?;
         if overruled == Overruled::Unnoticed {

@@ -416,7 +416,7 @@ impl<T: Transport> SequencerNode<T> {
         // Republish the tail of the adopted log, so that followers that lack it need not request
         // retransmission.
         for frame in adopted_log.tail() {
-            ports.publication.publish(frame);
+            ports.publication.publish_frame(frame);
         }
         let mut stamper = Stamper::new(settings.node, grant.epoch, parent, stream_state.timestamp());
         stamper.set_clock_step(clock_step);
@@ -493,7 +493,7 @@ impl<T: Transport> SequencerNode<T> {
         let SequencerState::Leader(leader) = state else { unreachable!("only a leader stamps") };
         let mut mismatch = None;
         let result = stamp(&mut leader.sequencer, &mut |bytes| {
-            ports.publication.publish(bytes);
+            ports.publication.publish_frame(bytes);
             mismatch = mismatch.or(buffer_own_frame(following, bytes));
         });
         match mismatch {
@@ -525,7 +525,7 @@ impl<T: Transport> SequencerNode<T> {
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
                     };
                     let handled = leader.sequencer.handle_packet(now, instance, &packet, capacity, &mut |frame| {
-                        publication.publish(frame);
+                        publication.publish_frame(frame);
                         mismatch = mismatch.or(buffer_own_frame(following, frame));
                     });
                     if let Err(violation) = handled {

@@ -9,7 +9,7 @@ const MIN_REQUEST_INTERVAL: Nanos = Nanos::SECOND;
 /// The interval of snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotInterval {
-    /// A snapshot is due after this many frames. 0 disables this trigger.
+    /// A snapshot is due after this many commands. 0 disables this trigger.
     pub commands: u64,
     /// A snapshot is due after this long, provided that the log has grown. 0 disables this trigger.
     pub every: Nanos,

@@ -190,9 +190,16 @@ impl<M: Machine> DisputeReplay<M> {
                     }
                 }
                 Fetched::Frame(bytes) => {
-                    let frame = Frame::read(bytes)
-                        .map_err(|reason| DisputeReplayError::Unreadable { behind: here, reason })?;
-                    self.apply(&frame)?;
+                    let mut commands = Frame::read(bytes)
+                        .and_then(|frame| frame.commands())
+                        .map_err(|reason| DisputeReplayError::Unreadable { behind: here, reason })?
+                        .after(here);
+                    // The requested range may end within a shared frame.
+                    while let Some(command) =
+                        commands.next_command().filter(|it| it.position().seq <= end.seq)
+                    {
+                        self.apply(&command)?;
+                    }
                     history.advance();
                 }
                 Fetched::End if here == end => end = self.request_frames(history),

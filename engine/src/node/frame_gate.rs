@@ -6,6 +6,8 @@
 //! A new leader may discard uncommitted frames. The gate therefore keeps the positions of speculatively
 //! executed frames and checks them against the new epoch's stream. Matching frames are skipped, and a
 //! mismatch forces a state rebuild. The state thus never mixes frames from two histories.
+//!
+//! The gate is given each command of a [shared frame](wire::shared_frame) as a frame of its own.
 
 use cluster::{HistoryMismatch, LeaderHeartbeat};
 use std::collections::VecDeque;
@@ -124,7 +126,8 @@ impl FrameGate {
     }
 
     /// The last executed position that is known to be in the current epoch's log.
-    fn verified(&self) -> Position {
+    #[must_use]
+    pub fn verified(&self) -> Position {
         match self.compared {
             0 => self.last_committed,
             compared => self.speculative_positions[compared - 1],

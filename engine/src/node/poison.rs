@@ -79,7 +79,7 @@ pub(super) fn record_panic(store: &mut dyn PoisonStore, frame: &Frame<'_>, words
         .or_else(|| wire::ExtraCommandKind::of(kind).map(|kind| format!("{kind:?}")))
         .unwrap_or_else(|| format!("kind {kind:#04x}"));
     let place = store.place();
-    let command = PoisonCommand { at, words: words.clone(), frame: frame.bytes().to_vec() };
+    let command = PoisonCommand { at, words: words.clone(), frame: frame.to_checksummed() };
     let error = anyhow::Error::new(Poisoned { at, kind, words, place });
     match store.note(&command) {
         Ok(()) => error,

@@ -1,8 +1,8 @@
 //! Replays an on-disk log into a replica.
 
-use crate::read_ahead::ReadAhead;
+use crate::read_ahead::{FrameReader, ReadAhead};
 use anyhow::Context;
-use app::{Executor, LOOKAHEAD, Machine, Replica};
+use app::{Divergence, Executor, LOOKAHEAD, Machine, Replica};
 use journal::{Expected, JournalError, Stream, scan_with_archive};
 use node::Clock;
 use std::iter::repeat;
@@ -13,7 +13,7 @@ use wire::{Command, CommandKind, Frame, Nanos, Position, Seq, prelude};
 /// Statistics about a finished replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Executed {
-    /// The number of frames.
+    /// The number of commands.
     pub frames: u64,
     /// Time from the first read to the last executed frame.
     pub took: Nanos,
@@ -34,7 +34,7 @@ impl Executed {
 pub struct Span<'a> {
     /// The directory that holds the log's segments.
     pub log: &'a Path,
-    /// The last frame to execute. The replay stops earlier if the log ends.
+    /// The last command to execute. The replay stops earlier if the log ends.
     pub until: Seq,
 }
 
@@ -75,7 +75,7 @@ pub fn last_frame(log: &Path, until: Seq) -> Result<Seq, JournalError> {
     Ok(scanned.last.seq)
 }
 
-/// Executes the frames after the replica's position. Calls `each` after every frame; it can stop the replay.
+/// Executes the commands after the replica's position. Calls `each` after every command; it can stop the replay.
 ///
 /// A second thread reads the segments and verifies every frame (checksum, sequence number, epoch, hash chain)
 /// while this one executes. Quarantined commands are skipped, even if their `Quarantine` frame lies beyond
@@ -86,7 +86,8 @@ pub fn execute<M: Executor>(
     mut each: impl FnMut(&mut Replica<M>) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<Executed> {
     let (log, until) = (span.log.to_owned(), span.until);
-    let from = replica.position().seq.next();
+    let mut last = replica.position();
+    let from = last.seq.next();
     let begins = first_frame(&log).with_context(|| log.display().to_string())?;
     anyhow::ensure!(
         begins <= from,
@@ -97,21 +98,22 @@ pub fn execute<M: Executor>(
     let skipped = read_quarantined(&log, from).with_context(|| log.display().to_string())?;
     let clock = Clock::start();
     let began = clock.now();
-    let mut ahead = ReadAhead::start(move |to| -> Result<u64, JournalError> {
+    let mut ahead = ReadAhead::start(move |to| -> anyhow::Result<u64> {
         // Read the sync watermark before scanning. A live writer could otherwise raise it past the end that
         // the scan found, which would look like lost frames.
         let synced = journal::read_watermark(&log);
-        let mut broke_off = until < from;
+        let mut flow = Ok(if until < from { ControlFlow::Break(()) } else { ControlFlow::Continue(()) });
         let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
         let scanned = scan_with_archive(&log, expected, from.0, &mut |seen| {
-            let number = seen.position.seq;
-            if number >= from && number <= until && to.push(seen.message).is_break() {
-                broke_off = true;
+            if seen.position.seq >= from && from <= until {
+                // The scan has verified each frame against its predecessor, so only the first needs hashing.
+                let is_verified = last.seq >= from;
+                flow = push_commands(seen.message, last, is_verified, until, to);
+                last = seen.position;
             }
-            broke_off |= number >= until;
-            if broke_off { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            flow.unwrap_or(ControlFlow::Break(()))
         })?;
-        if broke_off {
+        if flow?.is_break() {
             return Ok(0);
         }
         scanned.judge(synced, false)?;
@@ -119,9 +121,6 @@ pub fn execute<M: Executor>(
     })
     .context("cannot start a thread")?;
     let (mut frames, mut flow) = (0, ControlFlow::Continue(()));
-    // The previous frame's position. The reader thread has already verified each frame against its
-    // predecessor, so only the first needs a chain check here.
-    let mut before = None;
     'all: while let Some(batch) = ahead.next_batch() {
         let next = batch.frames().skip(LOOKAHEAD).map(Some).chain(repeat(None));
         for (bytes, next) in batch.frames().zip(next) {
@@ -129,14 +128,13 @@ pub fn execute<M: Executor>(
                 replica.announce(&next);
             }
             let frame = Frame::read_verified(bytes).context("a frame that was read as a good one")?;
+            // The reading thread has checked that each command follows the one before.
+            let before = replica.position();
             if !skipped.is_empty() && skipped.contains(&frame.position()) {
-                replica.skip(&frame)?;
-            } else if let Some(before) = before {
-                replica.apply_behind(before, &frame)?;
+                replica.skip(&frame.verified_behind(before.chain))?;
             } else {
-                replica.apply(&frame)?;
+                replica.apply_behind(before, &frame)?;
             }
-            before = Some(frame.position());
             frames += 1;
             flow = each(replica)?;
             if flow.is_break() {
@@ -148,6 +146,31 @@ pub fn execute<M: Executor>(
     let took = clock.now().since(began);
     let torn_bytes = ahead.finish().with_context(|| span.log.display().to_string())?;
     Ok(Executed { frames, took, torn_bytes: if flow.is_break() { 0 } else { torn_bytes } })
+}
+
+/// Queues a frame's commands in the range (`last`, `until`] for execution. `is_verified` says that the frame is
+/// known to follow `last`. Breaks once `until` is reached or the replay has stopped.
+fn push_commands(
+    message: &[u8],
+    last: Position,
+    is_verified: bool,
+    until: Seq,
+    to: &mut FrameReader,
+) -> Result<ControlFlow<()>, Divergence> {
+    let unreadable =
+        |reason| Divergence::Unreadable { at: Position { seq: last.seq.next(), ..last }, reason };
+    let frame = Frame::read_verified(message).map_err(unreadable)?;
+    let frame = if is_verified { frame.verified_behind(last.chain) } else { frame };
+    if !frame.extends(last) {
+        return Err(Divergence::DoesNotFollow { last, frame: frame.position() });
+    }
+    let mut commands = frame.commands().map_err(unreadable)?.after(last);
+    while let Some(command) = commands.next_command() {
+        if to.push(command.bytes()).is_break() || command.position().seq >= until {
+            return Ok(ControlFlow::Break(()));
+        }
+    }
+    Ok(ControlFlow::Continue(()))
 }
 
 /// Collects the positions named by `Quarantine` frames from `from` to the end of the log. This needs a

@@ -12,6 +12,7 @@ mod node;
 mod one_operator;
 mod other_machine;
 mod poison;
+mod shared_frames;
 mod snapshot_file;
 mod snapshot_writer;
 mod takeover;

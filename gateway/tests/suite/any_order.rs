@@ -160,7 +160,8 @@ fn come_to_rest(harness: &mut Harness) {
 
 /// The requests that the log holds, by client and id.
 fn executed(harness: &Harness) -> BTreeSet<(usize, String)> {
-    let commands = harness.core.frames.iter().map(|frame| Frame::read(frame).unwrap());
+    let log = harness.core.commands();
+    let commands = log.iter().map(|frame| Frame::read(frame).unwrap());
     let named = commands.filter_map(|frame| match frame.command().unwrap() {
         Command::NewOrder(asked) => Some((asked.session, asked.cl_ord_id)),
         Command::CancelOrder(asked) => Some((asked.session, asked.cl_ord_id)),
@@ -257,7 +258,7 @@ fn check(
     }
     prop_assert_eq!(clients_view(&harness), engines_view(&harness));
     prop_assert_eq!(harness.core.engine.machine().audit(), Ok(()));
-    prop_assert_eq!(harness.core.engine.position().seq.0, harness.core.frames.len() as u64);
+    prop_assert_eq!(harness.core.engine.position(), harness.core.last());
     Ok(())
 }
 

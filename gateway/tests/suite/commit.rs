@@ -226,11 +226,14 @@ fn a_command_that_a_new_sequencer_does_not_have_is_sent_again_and_executed_once(
     harness.core.loggers_write = false;
     for n in 0..20 {
         harness.order(0, &format!("n{n}"), 1, 1, "1.00");
+        if n % 4 == 3 {
+            harness.run_steps(4);
+        }
     }
-    harness.run_steps(20);
-    assert_eq!(harness.core.uncommitted(), 20);
+    let frames = harness.core.frames.len() - harness.core.committed.seq.0 as usize;
+    assert_eq!((harness.core.uncommitted(), frames), (20, 5), "the orders of a duty cycle share a frame");
     harness.fail_over(8);
-    assert_eq!(harness.core.frames.len(), harness.core.committed.seq.0 as usize + 13);
+    assert_eq!(harness.core.uncommitted(), 13);
     harness.core.loggers_write = true;
     harness.settle();
     assert_eq!((accepted_orders(&harness), harness.core.engine.machine().resting_orders()), (20, 20));

@@ -249,25 +249,38 @@ impl Core {
         let n = sequencer_of(self.epoch);
         self.frame_stream = publication(&self.hub, at(30 + n), SEQUENCED, RING);
         self.event_stream = publication(&self.hub, ENGINE, EVENTS, RING);
-        let next = |published: &[Vec<u8>]| published.len() as u64 + 1;
-        self.frame_stream.begin_session(NAMES.of(StreamKind::Sequenced, self.epoch), next(&self.frames));
-        self.event_stream.begin_session(NAMES.of(StreamKind::Events, self.epoch), next(&self.events));
+        let (next_command, next_event) = (self.last().seq.next().0, self.events.len() as u64 + 1);
+        self.frame_stream.begin_session(NAMES.of(StreamKind::Sequenced, self.epoch), next_command);
+        self.event_stream.begin_session(NAMES.of(StreamKind::Events, self.epoch), next_event);
         self.frame_stream.set_muted(false);
         self.event_stream.set_muted(false);
     }
 
-    /// The number of uncommitted frames.
+    /// The commands in the log, each as a frame of its own.
+    pub(crate) fn commands(&self) -> Vec<Vec<u8>> {
+        let mut all = Vec::new();
+        for bytes in &self.frames {
+            let mut commands = Frame::read(bytes).unwrap().commands().unwrap();
+            while let Some(command) = commands.next_command() {
+                all.push(command.to_checksummed());
+            }
+        }
+        all
+    }
+
+    /// The number of uncommitted commands.
     pub(crate) fn uncommitted(&self) -> usize {
-        self.frames.len() - usize::try_from(self.committed.seq.0).unwrap()
+        usize::try_from(self.last().seq.0 - self.committed.seq.0).unwrap()
     }
 
     // -- the change of sequencer ----------------------------------------------------------------------------
 
-    /// The other sequencer takes over in the next epoch, from a log that lacks the last frames. The engine is
-    /// built again from that log.
+    /// The other sequencer takes over in the next epoch, from a log that lacks the frames of the last `lacks`
+    /// commands. The engine is built again from that log.
     pub(crate) fn fail_over(&mut self, now: Nanos, lacks: usize) {
         assert!(lacks <= self.uncommitted(), "what is committed is in every log that is adopted");
-        self.frames.truncate(self.frames.len() - lacks);
+        let kept = self.last().seq.0 - lacks as u64;
+        self.frames.retain(|bytes| Frame::read(bytes).unwrap().position().seq.0 <= kept);
         let mut ledger = StreamState::default();
         let mut parent = Position::GENESIS;
         for bytes in &self.frames {
@@ -287,7 +300,7 @@ impl Core {
         );
         self.frame_stream = publication(&self.hub, at(30 + n), SEQUENCED, RING);
         for frame in &self.frames {
-            self.frame_stream.publish(frame);
+            self.frame_stream.publish_frame(frame);
         }
         self.leads = true;
         (self.engine, self.applied) = (fresh_engine(self.limits), 0);
@@ -412,7 +425,8 @@ impl Core {
         let hot = HotEngine { term, engine, token: 1, successor: second, snapshot_writer: second };
         self.send_control(NodeId(90), Message::HotEngine(hot));
         let committed = self.committed.seq.0;
-        let executed = [committed.min(self.applied as u64), committed.saturating_sub(self.successor_lags)];
+        let executed =
+            [committed.min(self.engine.position().seq.0), committed.saturating_sub(self.successor_lags)];
         for (engine, seq) in ENGINES.into_iter().zip(executed) {
             let present = NodeHeartbeat {
                 role: Role::Engine,
@@ -590,7 +604,7 @@ impl Core {
             Command::NewOrder(order) => Some((order.terms, order.account)),
             _ => None,
         };
-        self.frames.iter().filter_map(asked).collect()
+        self.commands().iter().filter_map(asked).collect()
     }
 
     /// Frames that the engine has executed.
@@ -601,7 +615,7 @@ impl Core {
 
 fn keep(frame: &[u8], frames: &mut Vec<Vec<u8>>, frame_stream: &mut MulticastPublication<Port>) {
     frames.push(frame.to_vec());
-    frame_stream.publish(frame);
+    frame_stream.publish_frame(frame);
 }
 
 fn lane_of(packet: &[u8]) -> GatewayInstance {

@@ -116,10 +116,8 @@ impl HistorySource for TestHistorySource {
         let held = self.log_source.0.lock().unwrap();
         let is_held = |position: &Position| match position.seq.0 {
             0 => *position == Position::GENESIS,
-            seq => held
-                .frames
-                .get(seq as usize - 1)
-                .is_some_and(|frame| Frame::read(frame).unwrap().position() == *position),
+            _ => (held.frames.iter())
+                .any(|frame| Frame::read(frame).unwrap().position_of(position.seq) == Some(*position)),
         };
         self.found.clear();
         (self.frame, self.is_over) = (None, false);
@@ -141,8 +139,11 @@ impl HistorySource for TestHistorySource {
                 position
             }
         };
-        let frames = &held.frames[after.seq.0 as usize..upto.seq.0 as usize];
-        self.found.extend(frames.iter().cloned().map(HistoryItem::Frame));
+        let is_wanted = |frame: &&Vec<u8>| {
+            let frame = Frame::read(frame).unwrap();
+            after.seq < frame.position().seq && frame.header().first_seq() <= upto.seq
+        };
+        self.found.extend(held.frames.iter().filter(is_wanted).cloned().map(HistoryItem::Frame));
     }
 
     fn poll(&mut self) -> Fetched<'_> {

@@ -402,7 +402,7 @@ fn an_idle_session_costs_the_same_after_many_connections() {
 
 /// The commands of gateway 0 in the log, of all its incarnations.
 fn own_commands(harness: &Harness) -> Vec<CommandId> {
-    let headers = harness.core.frames.iter().map(|frame| *Frame::read(frame).unwrap().header());
+    let headers = harness.core.commands().into_iter().map(|frame| *Frame::read(&frame).unwrap().header());
     let own = headers.filter(|header| { header.source } == NodeId(10));
     own.map(|header| CommandId { incarnation: header.incarnation, number: { header.source_seq }.0 }).collect()
 }

@@ -81,7 +81,8 @@ fn harness(rules: u32) -> (Harness, TestIndex) {
 
 /// What the commands of this session say about their ids, in their order.
 fn checks_of(harness: &Harness, session: u32) -> Vec<(ClOrdId, Option<ChangeIdCheck>)> {
-    let frames = harness.core.frames.iter().map(|bytes| Frame::read(bytes).unwrap());
+    let log = harness.core.commands();
+    let frames = log.iter().map(|bytes| Frame::read(bytes).unwrap());
     let checks = frames.filter_map(|frame| {
         let (sender, id) = match frame.command().unwrap() {
             Command::NewOrder(body) => (body.session, body.cl_ord_id),

@@ -10,5 +10,6 @@ mod process;
 mod process_support;
 mod promises;
 mod reading;
+mod shared_frames;
 mod storage;
 mod support;

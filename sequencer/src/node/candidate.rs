@@ -47,12 +47,13 @@ pub(super) struct AdoptedLog {
     entries: Vec<(Position, FrameUpdate)>,
     /// The bytes of the last frames, which the new leader republishes.
     tail: VecDeque<Box<[u8]>>,
+    /// The maximum number of commands in the tail.
     tail_limit: usize,
 }
 
 impl AdoptedLog {
-    /// Creates an empty log that continues after `committed` and retains the bytes of its last `tail_limit`
-    /// frames.
+    /// Creates an empty log that continues after `committed` and retains the frames of its last
+    /// `tail_limit` commands.
     pub(crate) fn new(committed: Position, tail_limit: usize) -> Self {
         Self { committed, entries: Vec::new(), tail: VecDeque::new(), tail_limit }
     }
@@ -68,10 +69,10 @@ impl AdoptedLog {
             });
         }
         self.entries.push((frame.position(), FrameUpdate::from_frame(frame)));
-        if self.tail.len() == self.tail_limit {
+        self.tail.push_back(frame.bytes().into());
+        while self.last().seq.0 + 1 - self.tail_begins_at() > self.tail_limit as u64 {
             self.tail.pop_front();
         }
-        self.tail.push_back(frame.bytes().into());
         Ok(())
     }
 
@@ -95,9 +96,10 @@ impl AdoptedLog {
         self.tail.iter().map(|bytes| &**bytes)
     }
 
-    /// The sequence number of the first frame in the tail, or of the next frame if the tail is empty.
+    /// The sequence number of the first command in the tail, or of the next command if the tail is empty.
     pub(crate) fn tail_begins_at(&self) -> u64 {
-        self.last().seq.0 + 1 - self.tail.len() as u64
+        let oldest = self.tail.front().and_then(|frame| wire::frame::header_of(frame));
+        oldest.map_or(self.last().seq.next(), wire::FrameHeader::first_seq).0
     }
 }
 

@@ -10,11 +10,11 @@ use wire::command::{GatewayOpen, LogoutReason, SessionLogout, Tick};
 use wire::frame::{self, Origin};
 use wire::*;
 
-fn instance(gateway: u16, incarnation: u32) -> GatewayInstance {
+pub(crate) fn instance(gateway: u16, incarnation: u32) -> GatewayInstance {
     GatewayInstance { gateway: NodeId(gateway), incarnation: Incarnation(incarnation) }
 }
 
-fn command<B: CommandBody>(instance: GatewayInstance, number: u64, body: &B) -> Vec<u8> {
+pub(crate) fn command<B: CommandBody>(instance: GatewayInstance, number: u64, body: &B) -> Vec<u8> {
     let origin = Origin {
         source: instance.gateway,
         incarnation: instance.incarnation,
@@ -27,7 +27,7 @@ fn command<B: CommandBody>(instance: GatewayInstance, number: u64, body: &B) -> 
 }
 
 /// The command of an instance with this number: the opening, then logouts whose session is the number.
-fn nth(instance: GatewayInstance, number: u64) -> Vec<u8> {
+pub(crate) fn nth(instance: GatewayInstance, number: u64) -> Vec<u8> {
     match number {
         1 => command(instance, 1, &GatewayOpen { version: 1, reserved: [0; 4] }),
         _ => {
@@ -49,14 +49,14 @@ fn packet(first: u64, frames: &[Vec<u8>]) -> Vec<u8> {
     bytes
 }
 
-struct Bench {
-    core: CommandSequencer,
-    room: usize,
-    log: Vec<Vec<u8>>,
+pub(crate) struct Bench {
+    pub(crate) core: CommandSequencer,
+    pub(crate) room: usize,
+    pub(crate) log: Vec<Vec<u8>>,
 }
 
 impl Bench {
-    fn new(window: usize) -> Self {
+    pub(crate) fn new(window: usize) -> Self {
         let stamper = Stamper::new(NodeId(1), Epoch(1), Position::GENESIS, Nanos(0));
         let gap = GapConfig { window, request_after_ns: 10, retry_after_ns: 100, ..GapConfig::default() };
         let core = CommandSequencer::new(
@@ -70,7 +70,7 @@ impl Bench {
     }
 
     /// The next epoch's sequencer, which knows no more than what the log shows.
-    fn begin_next_epoch(&mut self) {
+    pub(crate) fn begin_next_epoch(&mut self) {
         let mut ledger = StreamState::default();
         let mut last = Position::GENESIS;
         for bytes in &self.log {
@@ -88,7 +88,7 @@ impl Bench {
         );
     }
 
-    fn send(
+    pub(crate) fn send(
         &mut self,
         now: u64,
         instance: GatewayInstance,
@@ -103,7 +103,7 @@ impl Bench {
     }
 
     /// Checks the chain of all frames, and gives the numbers of one instance in their order.
-    fn stamped_of(&self, instance: GatewayInstance) -> Vec<u64> {
+    pub(crate) fn stamped_of(&self, instance: GatewayInstance) -> Vec<u64> {
         let mut previous = Position::GENESIS;
         let mut numbers = Vec::new();
         for bytes in &self.log {
@@ -112,7 +112,7 @@ impl Bench {
             previous = frame.position();
             let header = *frame.header();
             if (header.source, header.incarnation) == (instance.gateway, instance.incarnation) {
-                numbers.push({ header.source_seq }.0);
+                numbers.extend(header.first_source_seq().0..={ header.source_seq }.0);
             }
         }
         numbers

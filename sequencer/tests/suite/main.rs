@@ -5,3 +5,4 @@
 mod command_order;
 mod founding;
 mod no_allocation;
+mod shared_frames;

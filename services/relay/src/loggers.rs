@@ -118,7 +118,7 @@ impl LocalLoggers {
                 let place = frame.position();
                 batch.bytes.extend_from_slice(bytes);
                 (batch.last, batch.stamp) = (place.seq.0, frame.header().timestamp);
-                if place == upto || batch.bytes.len() > MAX_BATCH_LEN - MAX_MESSAGE_LEN {
+                if place.seq >= upto.seq || batch.bytes.len() > MAX_BATCH_LEN - MAX_MESSAGE_LEN {
                     let next = Batch { known: upto.seq.0, ..Batch::default() };
                     if out.blocking_send(std::mem::replace(&mut batch, next)).is_err() {
                         return Ok(());

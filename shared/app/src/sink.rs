@@ -261,6 +261,13 @@ impl EventSink {
         (header.outbound, header.session, header.report, header.copy) = (outbound, session, report, of);
     }
 
+    /// Adds a copy of an event that another sink holds. It must have the next sequence number.
+    pub(crate) fn add_encoded(&mut self, event: &[u8]) {
+        self.add(SessionId(0), ReportSeq(0));
+        self.end_last_at(event.len());
+        self.buffers[self.last..].as_mut_bytes()[..event.len()].copy_from_slice(event);
+    }
+
     /// Adds an event that is addressed to no session.
     #[inline(never)]
     #[cfg(feature = "exchange")]

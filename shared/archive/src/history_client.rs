@@ -245,7 +245,7 @@ impl HistoryClient {
     }
 
     /// Streams the frames from `after` (exclusive) to `upto` (inclusive). Pass [`Position::GENESIS`] to start
-    /// at the first frame.
+    /// at the first frame. If one of these positions lies within a shared frame, that frame is sent whole.
     ///
     /// # Errors
     /// The request failed, or the log does not contain both positions.
@@ -491,7 +491,7 @@ pub struct FrameStream<'a> {
 }
 
 impl FrameStream<'_> {
-    /// The position of the last returned frame.
+    /// The position of the last requested command that has been returned.
     #[must_use]
     pub fn last(&self) -> Position {
         self.last
@@ -520,9 +520,10 @@ impl FrameStream<'_> {
         let bytes = &self.buffer[begin..begin + length];
         let frame = Frame::read(bytes).map_err(|fault| self.frame(fault))?;
         let position = frame.position();
-        if !frame.follows(self.last) {
+        if !frame.extends(self.last) {
             return Err(self.broken_chain(format!("{position} does not follow")));
         }
+        let position = frame.position_of(self.upto.seq).unwrap_or(position);
         if position.seq == self.upto.seq && position != self.upto {
             return Err(self.broken_chain(format!("{position} was sent where {} was requested", self.upto)));
         }

@@ -59,6 +59,15 @@ pub trait Publication {
     /// `do_work` at the latest.
     fn publish(&mut self, frame: &[u8]) -> u64;
 
+    /// Publishes a frame under as many sequence numbers as it has commands, and returns the last of them.
+    #[inline]
+    fn publish_frame(&mut self, frame: &[u8]) -> u64 {
+        for _ in 1..wire::frame::header_of(frame).map_or(1, wire::FrameHeader::command_count) {
+            self.publish(wire::shared_frame::PLACEHOLDER);
+        }
+        self.publish(frame)
+    }
+
     /// Like [`Publication::publish`], but also computes the message's checksum. A muted publication may defer
     /// that until the message is requested.
     fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {

@@ -27,7 +27,7 @@ pub struct Promise {
 pub trait LogView {
     /// The position of the last frame, or [`Position::GENESIS`] if the log is empty.
     fn last(&self) -> Position;
-    /// The position of a frame in the log; [`Position::GENESIS`] for 0.
+    /// The position of a command in the log; [`Position::GENESIS`] for 0.
     fn position_of(&self, seq: Seq) -> Option<Position>;
 }
 
@@ -35,6 +35,10 @@ pub trait LogView {
 pub trait StampedFrame {
     /// The position of the frame.
     fn position(&self) -> Position;
+    /// The sequence number of the frame's first command.
+    fn first_seq(&self) -> Seq {
+        self.position().seq
+    }
     /// Whether the frame directly follows `previous`: it has the next sequence number and extends the hash
     /// chain.
     fn follows(&self, previous: Position) -> bool;
@@ -43,6 +47,11 @@ pub trait StampedFrame {
 impl StampedFrame for wire::Frame<'_> {
     fn position(&self) -> Position {
         wire::Frame::position(self)
+    }
+
+    #[inline]
+    fn first_seq(&self) -> Seq {
+        self.header().first_seq()
     }
 
     #[inline]
@@ -173,17 +182,18 @@ impl Acceptor {
     /// Decides what to do with the next frame received from the current leader.
     pub fn handle_frame(&mut self, frame: &impl StampedFrame, log: &impl LogView) -> FrameAction {
         let Some(session) = &mut self.session else { return FrameAction::Reject };
-        let at = frame.position();
-        if at.seq != session.next || at.epoch > session.epoch {
+        let (first, at) = (frame.first_seq(), frame.position());
+        // While the logger searches for the last common frame, `next` may lie within one of the leader's frames.
+        if !(first..=at.seq).contains(&session.next) || at.epoch > session.epoch {
             return FrameAction::Reject;
         }
-        let before = Seq(at.seq.0 - 1); // the first frame is number 1, and `next` never falls below
+        let Some(before) = first.0.checked_sub(1).map(Seq) else { return FrameAction::Reject };
         let Some(previous) = log.position_of(before) else { return FrameAction::Reject };
         if !frame.follows(previous) {
             if before.0 == 0 {
                 return FrameAction::Reject;
             }
-            session.next = Seq(at.seq.0.saturating_sub(session.backtrack).max(1));
+            session.next = Seq(first.0.saturating_sub(session.backtrack).max(1));
             session.backtrack = session.backtrack.saturating_mul(2);
             return FrameAction::RewindTo(session.next);
         }
@@ -191,9 +201,9 @@ impl Acceptor {
         // and the logger never has to rewind further.
         session.next = at.seq.next();
         session.backtrack = 1;
-        match log.position_of(at.seq) {
+        match log.position_of(first) {
             None => FrameAction::Append,
-            Some(own) if own == at => FrameAction::Skip,
+            Some(own) if own == (Position { seq: first, ..at }) => FrameAction::Skip,
             Some(_) if planted(Fault::SkipTruncation) => FrameAction::Skip,
             Some(_) => FrameAction::TruncateAfter(before),
         }

@@ -63,11 +63,10 @@ pub struct CommittedStream<T> {
 
 impl<T> CommittedStream<T> {
     /// Creates a follower that has the log up to `committed`. It keeps the chain hashes of the last
-    /// `remembered` frames, so that [`holds`](Self::holds) can tell whether a recent position is in the log.
+    /// `remembered` commands, so that [`holds`](Self::holds) can tell whether a recent position is in the log.
     #[must_use]
     pub fn new(committed: Position, remembered: usize) -> Self {
-        let mut recent_chains = RecentChains::new(remembered);
-        recent_chains.push(committed);
+        let recent_chains = RecentChains::new(remembered, committed);
         Self {
             tracker: CommitTracker::new(committed.seq),
             committed,
@@ -165,7 +164,7 @@ impl<T> CommittedStream<T> {
     /// logger. The frame will commit in the new epoch. The caller must have checked that it follows the
     /// previous frame.
     pub fn adopt(&mut self, position: Position, item: T) {
-        assert!(position.seq == self.last().seq.next(), "{position} is adopted after {}", self.last());
+        assert!(position.seq > self.last().seq, "{position} is adopted after {}", self.last());
         self.pending.push_back((position, item));
         self.recent_chains.push(position);
     }
@@ -205,7 +204,7 @@ impl<T> CommittedStream<T> {
         self.pending.back().map_or(self.committed, |(position, _)| *position)
     }
 
-    /// The number of buffered uncommitted frames.
+    /// The number of commands in the buffered uncommitted frames.
     #[must_use]
     pub fn uncommitted(&self) -> usize {
         // The cast is lossless, because the count is bounded by what fits in memory.
@@ -226,7 +225,7 @@ impl<T> CommittedStream<T> {
     }
 }
 
-/// A sliding window of the chain hashes of the most recent frames.
+/// A sliding window of the chain hashes of the most recent commands.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct RecentChains {
     chains: VecDeque<Chain>,
@@ -236,21 +235,25 @@ struct RecentChains {
 }
 
 impl RecentChains {
-    fn new(limit: usize) -> Self {
-        Self { chains: VecDeque::new(), last: Seq(0), limit: limit.max(1) }
+    fn new(limit: usize, last: Position) -> Self {
+        Self { chains: [last.chain].into(), last: last.seq, limit: limit.max(1) }
     }
 
+    /// Adds the commands of the next frame, which ends at `position`.
     #[inline]
     fn push(&mut self, position: Position) {
-        if self.chains.len() == self.limit {
-            self.chains.pop_front();
+        for _ in self.last.0..position.seq.0 {
+            if self.chains.len() == self.limit {
+                self.chains.pop_front();
+            }
+            self.chains.push_back(position.chain);
         }
-        self.chains.push_back(position.chain);
         self.last = position.seq;
     }
 
     fn truncate_after(&mut self, seq: Seq) {
-        while self.last > seq && self.chains.pop_back().is_some() {
+        while self.last > seq {
+            self.chains.pop_back();
             self.last = Seq(self.last.0 - 1);
         }
     }

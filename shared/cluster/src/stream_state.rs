@@ -9,6 +9,7 @@ use crate::electorate::{Electorate, Voter};
 use crate::{EpochInfo, GatewayInstance};
 use std::collections::BTreeMap;
 use wire::command::MAX_LOGGERS;
+use wire::shared_frame::REQUEST_KINDS;
 use wire::{
     Chain, Command, CommandKind, Epoch, Frame, FrameHeader, Incarnation, Nanos, NodeId, OPERATORS, Position,
     Rules, Seq,
@@ -16,10 +17,9 @@ use wire::{
 
 /// The first of the administrative command kinds.
 pub const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
-/// The range of command kinds that every application uses for client requests.
-const REQUEST_KINDS: std::ops::Range<u8> = 0x20..FIRST_ADMINISTRATIVE_KIND;
+const _: () = assert!(REQUEST_KINDS.end == FIRST_ADMINISTRATIVE_KIND);
 
-/// Whether the frame is an ordinary client request, as nearly all are. Such a frame changes only the
+/// Whether the frame holds ordinary client requests, as nearly all do. Such a frame changes only the
 /// timestamp and its gateway's progress.
 #[inline]
 fn is_usual_request(header: &FrameHeader) -> bool {
@@ -71,7 +71,7 @@ impl StreamUpdate {
         is_usual_request(one)
             && is_usual_request(next)
             && (one.source, one.incarnation) == (next.source, next.incarnation)
-            && { next.source_seq }.0 - 1 == { one.source_seq }.0
+            && next.first_source_seq().0.wrapping_sub(1) == { one.source_seq }.0
     }
 
     /// The changes that this frame makes.

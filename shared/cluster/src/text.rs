@@ -6,8 +6,9 @@ pub use utc::Utc;
 
 use crate::Schema;
 use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
 use wire::command::{CommitStart, OperatorAction, Presence, SnapshotReason};
-use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, OPERATORS, Position};
+use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, OPERATORS, Position, Seq};
 
 /// What the author of a service should look for when two executions of the same log differ.
 pub const DIVERGENCE_HINT: &str = "In a service, the usual causes are the order of a HashMap or HashSet (use BTreeMap or BTreeSet), \
@@ -23,16 +24,32 @@ impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> Display for FormatWith<F> {
     }
 }
 
-/// Formats a frame as one line, without a trailing newline.
+/// Formats a frame as one line for each of its commands, without a trailing newline.
 #[must_use]
 pub fn frame_line(schema: &dyn Schema, bytes: &[u8]) -> String {
-    match Frame::read(bytes) {
-        Ok(frame) => {
-            FormatWith(|f| frame_header(f, &frame).and_then(|()| schema.describe_command(f, &frame)))
-                .to_string()
+    frame_lines(schema, bytes, Seq(0)..=Seq(u64::MAX)).join("\n")
+}
+
+/// Formats those commands of a frame whose sequence numbers are `wanted`, as one line each.
+#[must_use]
+pub fn frame_lines(schema: &dyn Schema, bytes: &[u8], wanted: RangeInclusive<Seq>) -> Vec<String> {
+    let mut commands = match Frame::read(bytes).and_then(|frame| frame.commands()) {
+        Ok(commands) => commands,
+        Err(error) => return vec![format!("unreadable: {error}")],
+    };
+    let mut lines = Vec::new();
+    while let Some(command) = commands.next_command() {
+        if wanted.contains(&command.position().seq) {
+            lines.push(command_line(schema, &command));
         }
-        Err(error) => format!("unreadable: {error}"),
     }
+    lines
+}
+
+/// Formats one of a frame's [commands](Frame::commands) as a line, without a trailing newline.
+#[must_use]
+pub fn command_line(schema: &dyn Schema, command: &Frame<'_>) -> String {
+    FormatWith(|f| frame_header(f, command).and_then(|()| schema.describe_command(f, command))).to_string()
 }
 
 fn frame_header(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {

@@ -238,10 +238,9 @@ fn frames(
     let mut frames = client.fetch_log(begin, last)?;
     let upto = from.0.saturating_add(count - 1).min(last.seq.0);
     while frames.last().seq.0 < upto {
-        let wanted = frames.last().seq.0 + 1 >= from.0;
         let Some(frame) = frames.next_frame()? else { break };
-        if wanted {
-            writeln!(out, "{}", cluster::text::frame_line(schema, frame))?;
+        for line in cluster::text::frame_lines(schema, frame, from..=Seq(upto)) {
+            writeln!(out, "{line}")?;
         }
     }
     Ok(())

@@ -65,7 +65,8 @@ pub enum HistoryError {
     Journal(#[from] JournalError),
 }
 
-/// Reads the log's frames in the range (`after`, `upto`].
+/// Reads the frames that hold the log's commands in the range (`after`, `upto`]. If one of these positions lies
+/// within a shared frame, that frame is read whole.
 ///
 /// The frames were verified when they were written or when the log was opened. This reader checks only the
 /// two end positions and that sequence numbers are consecutive. The receiver verifies checksums and the hash
@@ -74,7 +75,8 @@ pub enum HistoryError {
 pub struct History {
     dir: PathBuf,
     cursor: SegmentCursor,
-    /// The sequence number of the last frame to read.
+    /// The sequence numbers of the command before the range, and of the last command in it.
+    after: u64,
     upto: u64,
     piece: Piece,
 }
@@ -91,13 +93,13 @@ impl History {
         if after.seq > upto.seq {
             return Err(HistoryError::Order { after, upto });
         }
-        Ok(Self { dir: dir.into(), cursor, upto: upto.seq.0, piece })
+        Ok(Self { dir: dir.into(), cursor, after: after.seq.0, upto: upto.seq.0, piece })
     }
 
-    /// Number of records left to read.
+    /// Number of commands left to read.
     #[must_use]
     pub fn left(&self) -> u64 {
-        self.upto + 1 - self.cursor.next
+        self.upto.saturating_sub(self.after.max(self.cursor.next - 1))
     }
 
     /// The next messages, unpacked and concatenated, each padded with zeros to a multiple of
@@ -164,13 +166,22 @@ impl SegmentFile {
     }
 }
 
+/// What a cursor does with the records that it passes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pass {
+    /// Provides their messages, including that of a record which continues beyond the requested number.
+    Read,
+    /// Discards them, and stops before a record that continues beyond the requested number.
+    Skip,
+}
+
 /// A reading position within a segment.
 #[derive(Debug)]
 pub(crate) struct SegmentCursor {
     segment: SegmentFile,
     /// Offset of the next record.
     offset: u64,
-    /// Number of the next record.
+    /// The first number of the next record.
     next: u64,
     /// Whether kernel read-ahead is still enabled for the file.
     reads_ahead: bool,
@@ -243,16 +254,17 @@ impl SegmentCursor {
     /// Reads complete records until record `upto`, the end of the segment or the end of the piece. Returns
     /// whether there were any.
     pub(crate) fn read(&mut self, piece: &mut Piece, upto: u64) -> Result<bool, JournalError> {
-        self.advance(piece, upto, self.segment.form == Form::Packed)
+        self.advance(piece, upto, Pass::Read)
     }
 
-    /// Passes the records until record `upto` or the end of the segment.
+    /// Passes the records that end at or before `upto`, as far as the segment has them.
     pub(crate) fn skip(&mut self, piece: &mut Piece, upto: u64) -> Result<(), JournalError> {
-        while self.next <= upto && self.advance(piece, upto, false)? {}
+        while self.next <= upto && self.advance(piece, upto, Pass::Skip)? {}
         Ok(())
     }
 
-    fn advance(&mut self, piece: &mut Piece, upto: u64, unpacks: bool) -> Result<bool, JournalError> {
+    fn advance(&mut self, piece: &mut Piece, upto: u64, pass: Pass) -> Result<bool, JournalError> {
+        let unpacks = pass == Pass::Read && self.segment.form == Form::Packed;
         let filled = self.fill(&mut piece.stored[..piece.read_len])?;
         let (mut end, mut buffer) = (0, Vec::new());
         piece.unpacked.clear();
@@ -267,18 +279,21 @@ impl SegmentCursor {
                 // meanwhile, read it again: it is then either complete or really damaged.
                 self.complete = self.growing.as_deref().map_or(u64::MAX, synced);
                 if end == 0 && self.next <= self.complete {
-                    return self.advance(piece, upto, unpacks);
+                    return self.advance(piece, upto, pass);
                 }
                 break;
             }
             let checked = match peek(bytes) {
-                Ok(found) if found != self.next => Err(RecordFault::Number { expected: self.next, found }),
-                Ok(_) if unpacks => {
-                    packing::unpack(&bytes[..length], &mut piece.unpacked).map_err(RecordFault::from)
+                Ok(found) if *found.start() != self.next => {
+                    Err(RecordFault::Number { expected: self.next, found: *found.start() })
                 }
-                found => found.map(drop).map_err(RecordFault::from),
+                Ok(found) if pass == Pass::Skip && *found.end() > upto => break,
+                Ok(found) if unpacks => packing::unpack(&bytes[..length], &mut piece.unpacked)
+                    .map(|()| *found.end())
+                    .map_err(RecordFault::from),
+                found => found.map(|found| *found.end()).map_err(RecordFault::from),
             };
-            checked.map_err(|fault| JournalError::Damaged {
+            let last = checked.map_err(|fault| JournalError::Damaged {
                 file: self.segment.path.clone(),
                 offset: self.offset + end as u64,
                 number: self.next,
@@ -286,10 +301,18 @@ impl SegmentCursor {
                 why: "It was good when it was written",
             })?;
             piece.unpacked.resize(padded_len(piece.unpacked.len()), 0);
-            (end, self.next) = (end + padded_len(length), self.next + 1);
+            (end, self.next) = (end + padded_len(length), last + 1);
         }
         (self.offset, piece.stored_len) = (self.offset + end as u64, end);
         Ok(end > 0)
+    }
+
+    /// Whether the cursor's next record is complete and covers `number`.
+    fn is_at(&self, number: u64) -> Result<bool, JournalError> {
+        let bytes = &mut [0; MAX_MESSAGE_LEN][..];
+        let filled = self.fill(bytes)?;
+        let last = intact_message(&bytes[..filled], &mut Vec::new()).map(|(last, _)| last);
+        Ok(last.is_some_and(|last| (self.next..=last).contains(&number)))
     }
 
     fn fill(&self, buffer: &mut [u8]) -> Result<usize, JournalError> {
@@ -306,7 +329,7 @@ fn synced(dir: &Path) -> u64 {
     crate::watermark::read(dir).unwrap_or(0)
 }
 
-/// Finds `position` in the log and returns a cursor just after that frame.
+/// Finds `position` in the log, and returns a cursor at the frame that has the next command.
 fn locate(dir: &Path, position: Position, piece: &mut Piece) -> Result<SegmentCursor, HistoryError> {
     let not_held = |why: String| HistoryError::NotHeld { position, why };
     let (number, synced) = (position.seq.0, synced(dir));
@@ -339,9 +362,6 @@ fn locate(dir: &Path, position: Position, piece: &mut Piece) -> Result<SegmentCu
         }
     };
     cursor.skip(piece, number - 1)?;
-    if cursor.next < number {
-        return Err(unreadable(&cursor, RecordFault::Hole));
-    }
     let message = &mut [0; MAX_MESSAGE_LEN][..];
     let filled = cursor.fill(message)?;
     let length = if filled < prelude::PRELUDE_LEN { 0 } else { message_len(message) };
@@ -349,13 +369,16 @@ fn locate(dir: &Path, position: Position, piece: &mut Piece) -> Result<SegmentCu
         return Err(unreadable(&cursor, RecordFault::Hole));
     }
     let frame = message[..filled].get(..length).ok_or_else(|| unreadable(&cursor, RecordFault::Overrun))?;
-    match packing::message_of(frame, &mut piece.unpacked).and_then(Frame::read) {
-        Ok(frame) if frame.position() == position => {}
-        Ok(frame) => return Err(not_held(format!("it holds {}", frame.position()))),
-        Err(fault) => return Err(unreadable(&cursor, fault.into())),
+    let frame = packing::message_of(frame, &mut piece.unpacked)
+        .and_then(Frame::read)
+        .map_err(|fault| unreadable(&cursor, fault.into()))?;
+    match frame.position_of(position.seq) {
+        Some(held) if held == position => {}
+        held => return Err(not_held(format!("it holds {}", held.unwrap_or(frame.position())))),
     }
-    cursor.offset += padded_len(length) as u64;
-    cursor.next += 1;
+    if frame.position() == position {
+        (cursor.offset, cursor.next) = (cursor.offset + padded_len(length) as u64, number + 1);
+    }
     Ok(cursor)
 }
 
@@ -408,7 +431,7 @@ pub struct Tail {
 }
 
 impl Tail {
-    /// Starts reading at record `from`, which may be the next one to be written.
+    /// Starts reading at the record that covers `from`, which may be the next one to be written.
     ///
     /// # Errors
     /// `from` lies before the journal's start or beyond its end, or a file cannot be read.
@@ -423,7 +446,7 @@ impl Tail {
             .ok_or(TailError::Gone { first: from.saturating_add(1) })?;
         let (mut cursor, mut piece) = (SegmentCursor::to_the_end(segment, dir), Piece::new());
         cursor.skip(&mut piece, from - 1)?;
-        if cursor.next() < from {
+        if cursor.next() < from && !cursor.is_at(from)? {
             return Err(TailError::Awaited { last: cursor.next() - 1 });
         }
         Ok(Self { dir: dir.into(), stream, cursor, piece })

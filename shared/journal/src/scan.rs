@@ -29,7 +29,7 @@ pub struct ScannedRecord<'a> {
     pub offset: u64,
     /// The record's position in the stream. For events, only `seq` is set.
     pub position: Position,
-    /// The message as it was sent.
+    /// The message as it was sent. A frame can hold several [commands](wire::Frame::commands).
     pub message: &'a [u8],
     /// Header of the segment.
     pub header: &'a Header,
@@ -281,9 +281,10 @@ fn walk(
         let offset = reader.offset;
         let fault = match reader.check_next(so_far.last)? {
             RecordCheck::Valid(position) => {
-                index.push(offset);
+                let numbers = position.seq.0 - so_far.last.seq.0;
+                index.push(offset, numbers);
                 so_far.last = position;
-                so_far.records += 1;
+                so_far.records += numbers;
                 let message = reader.message(offset)?;
                 let SegmentPlace { segment, segments, .. } = place;
                 flow = visit(ScannedRecord {

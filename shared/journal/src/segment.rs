@@ -5,9 +5,11 @@ use crate::error::{HeaderFault, JournalError, RecordFault, io_at};
 use crate::header::{Form, HEADER_LEN, Header, Stream};
 use std::fs::File;
 use std::io;
+use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use wire::shared_frame::SHARED_KIND;
 use wire::{Event, Frame, FrameError, MAX_MESSAGE_LEN, Position, Seq, prelude};
 
 /// Alignment of records in bytes, so that the first eight bytes of each can be written in one store.
@@ -27,20 +29,30 @@ pub(crate) fn message_len(bytes: &[u8]) -> usize {
     usize::from(u16::from_le_bytes([bytes[4], bytes[5]]))
 }
 
-/// Returns the sequence number of the record with which `bytes` begin, packed or not. Only its length field is
+/// Returns the sequence numbers of the record with which `bytes` begin, packed or not. Only its length field is
 /// validated.
 ///
 /// # Panics
 /// If there are fewer bytes than a prelude has.
 #[inline]
-pub(crate) fn peek(bytes: &[u8]) -> Result<u64, FrameError> {
+pub(crate) fn peek(bytes: &[u8]) -> Result<RangeInclusive<u64>, FrameError> {
     // A packed record can be as long as a message with attachments.
     let mut head =
         *bytes.first_chunk::<{ prelude::PRELUDE_LEN }>().expect("the caller has checked the length");
     if packing::is_packed(&head) {
         head[std::mem::offset_of!(prelude::Prelude, version)] = prelude::ATTACHED_VERSION;
     }
-    prelude::peek(&head).map(|prelude| prelude.number)
+    let last = prelude::peek(&head)?.number;
+    Ok(last.saturating_sub(numbers_in(bytes) - 1)..=last)
+}
+
+/// How many sequence numbers the record with which `bytes` begin covers, packed or not. Nothing is validated.
+#[inline]
+pub(crate) fn numbers_in(bytes: &[u8]) -> u64 {
+    if bytes.get(std::mem::offset_of!(prelude::Prelude, kind)) != Some(&SHARED_KIND) {
+        return 1;
+    }
+    wire::frame::header_of(&packing::head(bytes)).map_or(1, wire::FrameHeader::command_count)
 }
 
 /// Iterates over contiguous, already validated records, yielding each as it is stored, without its padding.
@@ -81,8 +93,9 @@ pub(crate) fn check_frame(previous: Position, frame: &Frame<'_>) -> Result<Posit
         return Ok(frame.position());
     }
     let here = frame.position();
-    Err(if here.seq != previous.seq.next() {
-        RecordFault::Number { expected: previous.seq.next().0, found: here.seq.0 }
+    let first = frame.header().first_seq();
+    Err(if first != previous.seq.next() {
+        RecordFault::Number { expected: previous.seq.next().0, found: first.0 }
     } else if here.epoch < previous.epoch {
         RecordFault::EpochFalls { before: previous.epoch, found: here.epoch }
     } else {
@@ -105,53 +118,57 @@ const RECORDS_PER_ENTRY: u64 = 16;
 /// A lower bound for the length of a record in bytes: a packed frame header, with its timestamp and chain hash.
 const MIN_RECORD_LEN: u64 = 40;
 
-/// A sparse index of the record offsets in one segment.
+/// A sparse index of the record offsets in one segment. It counts sequence numbers from the segment's first, and
+/// a record may cover several.
 #[derive(Debug)]
 pub(crate) struct RecordIndex {
-    offsets: Vec<u32>,
+    /// For every `RECORDS_PER_ENTRY`th number: the first number and the offset of the record that covers it.
+    entries: Vec<(u32, u32)>,
     count: u64,
-    /// Caches the last lookup: the record's index in the high 32 bits and its offset in the low 32. Lookups
+    /// Caches the last lookup: the record's first number in the high 32 bits and its offset in the low 32. Lookups
     /// tend to be sequential, because the logger checks each event's originating frame in order.
     found: AtomicU64,
 }
 
 impl RecordIndex {
-    /// Creates an index sized for the most records that a segment can hold, so that appending never
-    /// allocates.
+    /// Creates an index sized for the most records that a segment can hold, so that appending allocates only
+    /// if very short commands share frames.
     pub(crate) fn for_segment(segment_len: u64) -> Self {
         let most = segment_len / MIN_RECORD_LEN / RECORDS_PER_ENTRY + 1;
         Self {
-            offsets: Vec::with_capacity(usize::try_from(most).expect("a segment is at most 2 GiB")),
+            entries: Vec::with_capacity(usize::try_from(most).expect("a segment is at most 2 GiB")),
             count: 0,
             found: AtomicU64::new(HEADER_LEN as u64),
         }
     }
 
-    /// Adds the next record.
+    /// Adds the next record, which covers `numbers` sequence numbers.
     #[inline]
-    pub(crate) fn push(&mut self, offset: u64) {
-        if self.count.is_multiple_of(RECORDS_PER_ENTRY) {
-            self.offsets.push(u32::try_from(offset).expect("a segment is at most 2 GiB"));
+    pub(crate) fn push(&mut self, offset: u64, numbers: u64) {
+        let first = self.count;
+        self.count += numbers;
+        while self.entries.len() as u64 * RECORDS_PER_ENTRY < self.count {
+            let narrow = |value| u32::try_from(value).expect("a segment is at most 2 GiB");
+            self.entries.push((narrow(first), narrow(offset)));
         }
-        self.count += 1;
     }
 
-    /// Keeps the first `count` records.
+    /// Keeps the first `count` numbers, which must end with a record.
     pub(crate) fn truncate(&mut self, count: u64) {
         assert!(count <= self.count, "an index can only be cut");
         let noted = count.div_ceil(RECORDS_PER_ENTRY);
-        self.offsets.truncate(usize::try_from(noted).expect("no more than there are"));
+        self.entries.truncate(usize::try_from(noted).expect("no more than there are"));
         self.count = count;
         self.found = AtomicU64::new(HEADER_LEN as u64);
     }
 
-    /// Number of records.
+    /// How many sequence numbers the records cover.
     pub(crate) fn count(&self) -> u64 {
         self.count
     }
 
-    /// Offset of the `nth` record, from 0; with `nth` equal to the number of records, offset of the first
-    /// free byte.
+    /// Offset of the record that covers the `nth` number, from 0; with `nth` equal to the count, offset of the
+    /// first free byte. `segment` ends with the last written record.
     #[inline]
     pub(crate) fn offset(&self, segment: &[u8], nth: u64) -> Option<usize> {
         if nth > self.count {
@@ -160,20 +177,26 @@ impl RecordIndex {
         if self.count == 0 {
             return Some(HEADER_LEN);
         }
-        let noted = (nth / RECORDS_PER_ENTRY).min(self.offsets.len() as u64 - 1);
+        let noted = (nth / RECORDS_PER_ENTRY).min(self.entries.len() as u64 - 1);
+        let (noted_first, noted_offset) = self.entries[usize::try_from(noted).ok()?];
         let found = self.found.load(Ordering::Relaxed);
-        let (from, mut offset) = if (noted * RECORDS_PER_ENTRY..=nth).contains(&(found >> 32)) {
+        let (mut first, mut offset) = if (u64::from(noted_first)..=nth).contains(&(found >> 32)) {
             (found >> 32, found as u32 as usize)
         } else {
-            (noted * RECORDS_PER_ENTRY, self.offsets[usize::try_from(noted).ok()?] as usize)
+            (noted_first.into(), noted_offset as usize)
         };
-        for _ in from..nth {
-            offset += padded_len(message_len(&segment[offset..]));
+        while first < nth {
+            let record = segment.get(offset..).filter(|rest| rest.len() >= prelude::PRELUDE_LEN)?;
+            let next = first + numbers_in(record);
+            if next > nth {
+                break;
+            }
+            (first, offset) = (next, offset + padded_len(message_len(record)));
         }
         // The next lookups will probably want the records that follow, which have left the CPU caches.
         memory::prefetch(segment.as_chunks::<PREFETCH_LEN>().0, offset / PREFETCH_LEN + PREFETCH_DISTANCE);
         // A segment is at most 2 GiB, so index and offset each fit in 32 bits.
-        self.found.store(nth << 32 | offset as u64, Ordering::Relaxed);
+        self.found.store(first << 32 | offset as u64, Ordering::Relaxed);
         Some(offset)
     }
 }

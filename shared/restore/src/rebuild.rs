@@ -78,7 +78,17 @@ impl Builder<'_> {
 
     fn copy_log(&self) -> anyhow::Result<Journal> {
         let log = &self.source.log;
-        self.copy(&log.directory, Stream::Frames, log.before, log.last.seq)
+        let Some((previous, frame)) = &log.shortened else {
+            return self.copy(&log.directory, Stream::Frames, log.before, log.last.seq);
+        };
+        // The shortened frame has another chain hash, so its events are computed again instead of being copied.
+        let mut journal = if *previous == log.before {
+            self.create(Stream::Frames, log.before)?
+        } else {
+            self.copy(&log.directory, Stream::Frames, log.before, previous.seq)?
+        };
+        journal.append(frame)?;
+        Ok(journal)
     }
 
     /// Copies the newest usable snapshots. If the log does not start at frame 1, also copies the oldest

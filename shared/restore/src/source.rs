@@ -18,7 +18,7 @@ const DEPTH: usize = 2;
 /// The target of a point-in-time restore.
 #[derive(Clone, Copy, Debug)]
 pub enum Until {
-    /// Restore up to and including this frame.
+    /// Restore up to and including this command.
     Frame(Seq),
     /// Restore up to the last frame sequenced at or before this time.
     Time(Nanos),
@@ -37,6 +37,9 @@ pub struct SourceLog {
     pub time: Nanos,
     /// The damage that cut the usable log short, if any.
     pub damage: Option<String>,
+    /// If the log is to end within a shared frame: the position before that frame, and the shortened frame
+    /// that replaces it. `last` is then the position of the shortened frame.
+    pub(super) shortened: Option<(Position, Vec<u8>)>,
 }
 
 /// The journals and snapshots that were found.
@@ -198,7 +201,7 @@ fn find(root: &Path, name: &str, depth: usize) -> Vec<PathBuf> {
     inner.iter().flat_map(|path| find(path, name, depth - 1)).collect()
 }
 
-/// Verifies a log's checksums, hash chain and segment seals. Stops at the first frame whose sequence number
+/// Verifies a log's checksums, hash chain and segment seals. Stops at the first command whose sequence number
 /// and timestamp `wanted` rejects.
 fn check(
     files: Files<'_>,
@@ -206,16 +209,30 @@ fn check(
     cluster: u64,
     wanted: &dyn Fn(Seq, Nanos) -> bool,
 ) -> anyhow::Result<SourceLog> {
-    let (mut last, mut time) = (None, Nanos(0));
+    let (mut last, mut time, mut shortened) = (None, Nanos(0), None);
     let (before, damage) = read(files, directory, cluster, Stream::Frames, &mut |record| {
-        let stamp = Frame::read_verified(record.message)?.header().timestamp;
+        let frame = Frame::read_verified(record.message)?;
+        let (first, stamp) = (frame.header().first_seq(), frame.header().timestamp);
         if !wanted(record.position.seq, stamp) {
+            let previous = last.unwrap_or(record.header.before);
+            let end = (first.0..record.position.seq.0).map(Seq).take_while(|seq| wanted(*seq, stamp)).last();
+            if let Some(bytes) = end.and_then(|end| frame.shortened(previous, end)) {
+                (last, time) = (Some(Frame::read_verified(&bytes)?.position()), stamp);
+                shortened = Some((previous, bytes));
+            }
             return Ok(ControlFlow::Break(()));
         }
         (last, time) = (Some(record.position), stamp);
         Ok(ControlFlow::Continue(()))
     })?;
-    Ok(SourceLog { directory: directory.into(), before, last: last.unwrap_or(before), time, damage })
+    Ok(SourceLog {
+        directory: directory.into(),
+        before,
+        last: last.unwrap_or(before),
+        time,
+        damage,
+        shortened,
+    })
 }
 
 /// Passes a journal's records to `each`. Returns the position before the first record, and a description of

@@ -9,6 +9,7 @@ use crate::protocol::{
     Malformed, MessageReader,
 };
 use crate::publications::{Entry, Missing, Publications};
+use crate::revision::Revision;
 use crate::subscriber::{Obstacle, Subscriber};
 use archive::{FetchedReports, SnapshotMetadata};
 use authentication::{LogonDecision, PasswordVerifier, PendingLogonLimits};
@@ -50,6 +51,8 @@ pub struct ServiceFrontend {
     /// Whether the cluster supports named callers (authenticated clients) yet. A cluster that release 0.3.0
     /// created does so only after an operator has run `activate`. Until then, logons are rejected.
     has_callers: bool,
+    /// The active revision, if it is one that engines announce by number, and otherwise 0.
+    announced_revision: Revision,
     /// The parts received so far of a long reply. One reply's events are consecutive.
     long_reply: Vec<u8>,
     /// The command number and originating connection of each unanswered command, oldest first.
@@ -110,6 +113,7 @@ impl ServiceFrontend {
             connections: BTreeMap::new(),
             logons: None,
             has_callers: false,
+            announced_revision: Revision::default(),
             long_reply: Vec::new(),
             unanswered: VecDeque::new(),
             ready: BTreeSet::new(),
@@ -340,6 +344,14 @@ fn announcement(snapshot: &SnapshotMetadata) -> Result<Head, FrameError> {
     protocol::read_event(&Event::read(snapshot.definitions())?).map(|(event, _)| event.head)
 }
 
+impl ServiceFrontend {
+    /// Notes which features the log has activated, from an engine's event or a snapshot's [`announcement`].
+    fn handle_announcement(&mut self, head: Head) {
+        self.has_callers = head.kind == Kind::Activated;
+        self.announced_revision = Revision(u8::try_from(head.token).unwrap_or(u8::MAX));
+    }
+}
+
 impl Frontend for ServiceFrontend {
     const TIMED_KINDS: RangeInclusive<u8> = COMMAND_KIND..=COMMAND_KIND;
 
@@ -390,7 +402,7 @@ impl Frontend for ServiceFrontend {
                 self.publications.push(head.number, Entry::new(event, head, payload));
                 self.has_news = true;
             }
-            Kind::Activated => self.has_callers = true,
+            Kind::Activated => self.handle_announcement(head),
             _ if (route.gateway, route.incarnation) != (own.gateway, own.incarnation) => {}
             Kind::ReplyPart => self.long_reply.extend_from_slice(payload),
             _ if self.long_reply.is_empty() => self.handle_response(route.command, head, payload),
@@ -447,9 +459,9 @@ impl Frontend for ServiceFrontend {
             sessions: self.connections.len(),
             unanswered: self.unanswered.len(),
             last_event: self.last_event,
-            // A service's gateway cannot tell when newer rules are activated, so it always sends commands in the
-            // format of rules 7.
-            cluster_rules: Rules(7),
+            // Before revision 3, a service's gateway is not told which rules the cluster follows. It then sends
+            // commands in the format of rules 7.
+            cluster_rules: if self.announced_revision.shares_frames() { Rules(10) } else { Rules(7) },
             shed: &self.shed,
         }
     }
@@ -462,7 +474,7 @@ impl Frontend for ServiceFrontend {
     fn restore(&mut self, snapshot: &SnapshotMetadata) -> anyhow::Result<()> {
         let head = announcement(snapshot)?;
         self.publications = Publications::after(head.number.saturating_sub(1));
-        self.has_callers = head.kind == Kind::Activated;
+        self.handle_announcement(head);
         self.long_reply.clear();
         self.last_event = Outbound(snapshot.info().outbound.0.saturating_sub(1));
         let own = self.commands.instance;

@@ -112,12 +112,16 @@ impl EventWriter {
 impl RunnerState {
     /// Builds the message header that tells gateways the number of the next publication and, by the kind
     /// `Activated`, that callers may log on. A gateway of release 0.3.0 cannot parse that kind and stops.
-    /// This is intended, since it would otherwise send private publications to every subscriber.
+    /// This is intended, since it would otherwise send private publications to every subscriber. Since revision
+    /// 3, the token holds the revision.
     fn announcement(&self) -> Head {
-        Head::new(
-            if self.revision.has_callers() { Kind::Activated } else { Kind::Following },
-            self.published + 1,
-        )
+        let kind = if self.revision.has_callers() { Kind::Activated } else { Kind::Following };
+        let mut head = Head::new(kind, self.published + 1);
+        // Earlier revisions must keep their events, which do not name the revision.
+        if self.revision.shares_frames() {
+            head.token = self.revision.0.into();
+        }
+        head
     }
 }
 

@@ -23,6 +23,11 @@ impl Revision {
         self.0 >= 1
     }
 
+    /// Whether the cluster behaves as under rules 10, so that gateways let requests share a frame.
+    pub(crate) fn shares_frames(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Whether snapshots have version 2, which release 0.3.0 cannot read.
     pub(crate) fn extends_snapshots(self) -> bool {
         self.0 >= 1

@@ -7,13 +7,14 @@ use crate::{Chain, Epoch, Seq};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Identifies a frame by epoch, sequence number and chain hash. Two logs that contain the same position agree
-/// on every frame up to it, which equal sequence numbers alone do not guarantee.
+/// Identifies a command by epoch, sequence number and chain hash. Two logs that contain the same position agree
+/// on every command up to it, which equal sequence numbers alone do not guarantee. A frame's position is that
+/// of its last command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Position {
     /// The epoch in which the frame was sequenced.
     pub epoch: Epoch,
-    /// The frame's sequence number.
+    /// The command's sequence number.
     pub seq: Seq,
     /// The running hash of the log up to and including the frame.
     pub chain: Chain,

@@ -8,6 +8,7 @@ use crate::check::{CheckError, Logger, ProgressReporter};
 use crate::log::LogSummary;
 use crate::promise::{Promise, Verdict};
 use crate::segments::{JournalReader, Stream};
+use std::collections::VecDeque;
 use wire::{Frame, NodeId, Position, Seq};
 
 /// The index of the log that is the history; `None` without frames.
@@ -18,9 +19,11 @@ pub fn choose(logs: &[LogSummary]) -> Option<usize> {
     best.map(|(at, _)| at)
 }
 
-/// A log at its present frame.
+/// A log at its present command.
 struct Cursor {
     segments: JournalReader,
+    /// The present command and the later ones of its frame, each as a frame of its own.
+    commands: VecDeque<Vec<u8>>,
     here: Option<Position>,
     fork: Option<Fork>,
 }
@@ -35,16 +38,27 @@ struct Fork {
 
 impl Cursor {
     fn advance(&mut self) -> Result<(), CheckError> {
-        self.here = None;
-        while self.here.is_none() && self.segments.advance()? {
+        self.commands.pop_front();
+        while self.commands.is_empty() && self.segments.advance()? {
             // Invalid frames were reported when the log was checked by itself.
-            self.here = Frame::read(self.segments.message()).ok().map(|frame| frame.position());
+            let Ok(mut commands) = Frame::read(self.segments.message()).and_then(|frame| frame.commands())
+            else {
+                continue;
+            };
+            while let Some(command) = commands.next_command() {
+                self.commands.push_back(command.bytes().to_vec());
+            }
         }
+        self.here = self.command().map(|command| command.position());
         Ok(())
+    }
+
+    fn command(&self) -> Option<Frame<'_>> {
+        Frame::of_bytes(self.commands.front()?)
     }
 }
 
-/// Reads all logs side by side, compares them, and passes every frame of the history to `visit`.
+/// Reads all logs side by side, compares them, and passes every command of the history to `visit`.
 pub(crate) fn read_history(
     loggers: &[Logger],
     chosen: usize,
@@ -56,7 +70,7 @@ pub(crate) fn read_history(
     let mut cursors = Vec::new();
     for logger in loggers {
         let segments = JournalReader::open(&logger.directory.join("log"), Stream::Frames)?;
-        let mut cursor = Cursor { segments, here: None, fork: None };
+        let mut cursor = Cursor { segments, commands: VecDeque::new(), here: None, fork: None };
         cursor.advance()?;
         cursors.push(cursor);
     }
@@ -66,8 +80,8 @@ pub(crate) fn read_history(
         if history.is_some() {
             verdict.counts.frames += 1;
             progress.report(&logs[chosen].name, "history", verdict.counts.frames);
-            if let Ok(frame) = Frame::read(cursors[chosen].segments.message()) {
-                visit(&frame, verdict)?;
+            if let Some(command) = cursors[chosen].command() {
+                visit(&command, verdict)?;
             }
         }
         let diverged = |cursor: &Cursor| at(cursor).filter(|here| history != Some(*here));

@@ -5,6 +5,7 @@ use crate::promise::{Promise, Verdict};
 use crate::segments::{JournalReader, Stream};
 use std::path::Path;
 use wire::command::{CommitStart, EpochStart, MAX_LOGGERS};
+use wire::shared_frame::SHARED_KIND;
 use wire::{AnyCommand, Chain, Command, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Seq};
 
 /// An epoch according to its first frame.
@@ -29,7 +30,7 @@ pub struct LogSummary {
     pub name: String,
     /// Its node id, if known.
     pub node: Option<NodeId>,
-    /// The number of frames.
+    /// The number of commands in its frames.
     pub frames: u64,
     /// The position of the last frame.
     pub last: Position,
@@ -77,7 +78,7 @@ pub(crate) fn check(
     };
     let mut frames = 0;
     while segments.advance()? {
-        frames += 1;
+        frames += wire::frame::header_of(segments.message()).map_or(1, wire::FrameHeader::command_count);
         progress.report(&logger.name, "log", frames);
         checker.cluster = segments.cluster();
         match Frame::read(segments.message()) {
@@ -112,9 +113,9 @@ impl LogChecker<'_> {
                 "{place}: the segment's header continues {claimed}, the log stands at {before}"
             ));
         }
-        if here.seq != before.seq.next() {
-            let expected = before.seq.next();
-            self.found(format_args!("gap: frame {expected} should stand in {place}, and {} does", here.seq));
+        let (first, expected) = (frame.header().first_seq(), before.seq.next());
+        if first != expected {
+            self.found(format_args!("gap: frame {expected} should stand in {place}, and {first} does"));
         } else if !continues(frame, before.chain) {
             self.found(format_args!("chain: frame {} in {place} does not continue {before}", here.seq));
         }
@@ -137,6 +138,15 @@ impl LogChecker<'_> {
         }
         self.stamped = self.stamped.max(stamped);
         let start = match frame.any_command() {
+            _ if frame.header().kind == SHARED_KIND => {
+                if let Err(error) = decode_each(frame) {
+                    self.found(format_args!(
+                        "a command of frame {} in {place} cannot be read: {error}",
+                        here.seq
+                    ));
+                }
+                None
+            }
             Ok(AnyCommand::Base(Command::EpochStart(start))) => Some(start),
             Ok(AnyCommand::Base(Command::EpochOpen(_))) => {
                 if let Some(epoch) = self.epochs.last_mut().filter(|last| last.start.epoch == here.epoch) {
@@ -197,10 +207,18 @@ impl LogChecker<'_> {
     }
 }
 
+fn decode_each(frame: &Frame<'_>) -> Result<(), wire::FrameError> {
+    let mut commands = frame.commands()?;
+    while let Some(command) = commands.next_command() {
+        command.any_command()?;
+    }
+    Ok(())
+}
+
 /// Whether the frame's chain continues this one, regardless of number and epoch.
 fn continues(frame: &Frame<'_>, chain: Chain) -> bool {
-    let here = frame.position();
-    let before = Position { epoch: here.epoch, seq: Seq(here.seq.0.saturating_sub(1)), chain };
+    let seq = Seq(frame.header().first_seq().0.saturating_sub(1));
+    let before = Position { epoch: frame.position().epoch, seq, chain };
     frame.follows(before)
 }
 

@@ -256,8 +256,9 @@ impl<W: Workload> Simulation<W> {
         // Both are within the log.
         let (from, to) = (after.seq.0 as usize, (upto.seq.0 as usize).min(after.seq.0 as usize + BATCH));
         let to = to.min(first_damaged(source).unwrap_or(to));
-        log.written()[from..to].iter().for_each(|frame| work.answer(CatchUpItem::Frame(frame.to_vec())));
-        log.position_of(Seq(to as u64)).ok_or(CatchUpItem::End)
+        log.records(from..to).iter().for_each(|frame| work.answer(CatchUpItem::Frame(frame.to_vec())));
+        let reached = if from < to { log.extent_of(to - 1).end } else { to };
+        log.position_of(upto.seq.min(Seq(reached as u64))).ok_or(CatchUpItem::End)
     }
 
     /// Archives the synced part of a logger's log that lies before the oldest snapshot it keeps.

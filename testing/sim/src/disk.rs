@@ -10,6 +10,7 @@ use logger::{DurableState, Extent, Log, Overruled, PromiseStore, Unsynced};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use wire::{Event, Frame, Nanos, Position, Seq};
@@ -27,7 +28,8 @@ pub enum Content {
 #[derive(Clone, Debug)]
 pub struct StoredLog {
     content: Content,
-    /// The records that a reader sees. Some may be in the page cache only.
+    /// The records that a reader sees, by sequence number: a shared frame is there once for each of its
+    /// commands. Some may be in the page cache only.
     written: Vec<Rc<[u8]>>,
     /// The number of records that are certainly on the disk.
     synced: usize,
@@ -83,10 +85,25 @@ impl StoredLog {
         self.missing = None;
     }
 
-    /// The records that a reader sees.
+    /// The record of each sequence number that a reader sees.
     #[must_use]
     pub fn written(&self) -> &[Rc<[u8]>] {
         &self.written
+    }
+
+    /// The records that cover these indexes of [`StoredLog::written`], each once.
+    #[must_use]
+    pub fn records(&self, indexes: Range<usize>) -> Vec<Rc<[u8]>> {
+        self.written[indexes].chunk_by(Rc::ptr_eq).map(|copies| Rc::clone(&copies[0])).collect()
+    }
+
+    /// The indexes of [`StoredLog::written`] that have the same record as `at`; none at the end of the log.
+    #[must_use]
+    pub fn extent_of(&self, at: usize) -> Range<usize> {
+        let Some(record) = self.written.get(at) else { return at..at };
+        let is_same = |other: &&Rc<[u8]>| Rc::ptr_eq(other, record);
+        let (earlier, later) = self.written.split_at(at);
+        at - earlier.iter().rev().take_while(is_same).count()..at + later.iter().take_while(is_same).count()
     }
 
     /// The number of records that are certainly on the disk.
@@ -103,6 +120,10 @@ impl StoredLog {
 
     /// Keeps so many records.
     pub(crate) fn truncate(&mut self, keep: usize) {
+        assert_eq!(self.extent_of(keep).start, keep, "a log is never cut within a frame");
+        if self.written[keep..].windows(2).any(|pair| Rc::ptr_eq(&pair[0], &pair[1])) {
+            trace::count("shared frame truncated");
+        }
         self.written.truncate(keep);
         self.damaged.retain(|at, _| *at < keep);
         self.synced = self.synced.min(keep);
@@ -114,6 +135,7 @@ impl StoredLog {
     pub fn archive(&mut self, upto: u64) -> bool {
         let upto = usize::try_from(upto).unwrap_or(usize::MAX);
         assert!(upto <= self.synced, "only what is sealed, and so synced, is archived");
+        let upto = self.extent_of(upto).start;
         let more = upto > self.archived;
         self.archived = self.archived.max(upto);
         more
@@ -169,7 +191,7 @@ impl StoredLog {
         self.missing = None;
         let share = *random.pick(&[0, 500, 900, 990, 1000]);
         let survive = (self.synced..self.written.len()).take_while(|_| random.per_mille(share)).count();
-        self.written.truncate(self.synced + survive);
+        self.written.truncate(self.extent_of(self.synced + survive).start);
         self.synced = self.written.len();
         self.generation += 1;
         before - self.written.len()
@@ -182,7 +204,7 @@ fn position_of(content: Content, records: &[Rc<[u8]>], number: u64) -> Option<Po
     }
     let bytes = records.get(usize::try_from(number).ok()? - 1)?;
     match content {
-        Content::Frames => Frame::read(bytes).ok().map(|frame| frame.position()),
+        Content::Frames => Frame::read_verified(bytes).ok()?.position_of(Seq(number)),
         Content::Events => Some(Position { seq: Seq(number), ..Position::GENESIS }),
     }
 }
@@ -237,8 +259,10 @@ impl Log for SimLog {
             return Err(io_error("append what does not follow to"));
         };
         let record: Rc<[u8]> = message.into();
-        self.stored.borrow_mut().written.push(Rc::clone(&record));
-        self.records.push(record);
+        for _ in self.last.seq.0..position.seq.0 {
+            self.stored.borrow_mut().written.push(Rc::clone(&record));
+            self.records.push(Rc::clone(&record));
+        }
         self.last = position;
         self.bytes += message.len() as u64;
         Ok(())
@@ -268,6 +292,7 @@ impl Log for SimLog {
         // As a journal, this does not check a record again.
         let damaged = self.stored.borrow().damaged.get(&(number as usize).wrapping_sub(1)).copied();
         let misread = damaged.and_then(|bytes| Some(Frame::read_verified(bytes).ok()?.position()));
+        let misread = misread.map(|position| Position { seq: Seq(number), ..position });
         misread.or(position_of(self.content, &self.records, number)).filter(|_| is_at_hand)
     }
 

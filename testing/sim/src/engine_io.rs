@@ -377,8 +377,7 @@ impl<W: Workload> Simulation<W> {
         let background = self.hosts[at].background.clone();
         trace::set_context(self.now, &self.hosts[at].name);
         let reached = if let Some(after) = after.filter(|_| !is_gone) {
-            self.next_frames(at, after, upto).map(|frames| {
-                let reached = Seq(after.seq.0 + frames.len() as u64);
+            self.next_frames(at, after, upto).map(|(frames, reached)| {
                 frames.into_iter().for_each(|frame| background.answer(purpose, FetchedItem::Frame(frame)));
                 reached
             })
@@ -426,8 +425,9 @@ impl<W: Workload> Simulation<W> {
         Outbound(synced.max().unwrap_or(0) as u64)
     }
 
-    /// The first frames between two positions, from a logger whose log holds both.
-    fn next_frames(&self, at: usize, after: Position, upto: Position) -> Option<Vec<Vec<u8>>> {
+    /// The first frames between two positions, from a logger whose log holds both, and the last requested
+    /// command in them.
+    fn next_frames(&self, at: usize, after: Position, upto: Position) -> Option<(Vec<Vec<u8>>, Seq)> {
         self.loggers().into_iter().filter(|logger| self.is_served_by(*logger, at)).find_map(|logger| {
             let log = self.disks[logger].as_ref()?.frames.borrow();
             if !log.holds(after) || !log.holds(upto) || after.seq >= upto.seq {
@@ -435,8 +435,8 @@ impl<W: Workload> Simulation<W> {
             }
             // Both are within the log.
             let (from, to) = (after.seq.0 as usize, upto.seq.0 as usize);
-            let batch = &log.written()[from..to.min(from + BATCH)];
-            Some(batch.iter().map(|frame| frame.to_vec()).collect())
+            let to = to.min(log.extent_of(to.min(from + BATCH) - 1).end);
+            Some((log.records(from..to).iter().map(|frame| frame.to_vec()).collect(), Seq(to as u64)))
         })
     }
 

@@ -50,6 +50,7 @@ pub struct HistoryChecker<W: Workload> {
     /// No frame may be stamped later: orders and holds would expire early.
     pub(crate) latest_time: wire::Nanos,
     /// The history, as far as a node has claimed it to be committed.
+    /// A shared frame is here once for each of its commands.
     frames: Vec<Rc<[u8]>>,
     positions: Vec<Position>,
     /// An engine that executes only this history.
@@ -233,8 +234,7 @@ impl<W: Workload> HistoryChecker<W> {
                 format_args!("{who} holds {claim} for committed, and it is in no logger's log"),
             ));
         };
-        let frames: Vec<_> =
-            holder.frames.borrow().written()[self.frames.len()..claim.seq.0 as usize].to_vec();
+        let frames = holder.frames.borrow().records(self.frames.len()..claim.seq.0 as usize);
         frames.iter().try_for_each(|frame| self.append(frame))
     }
 
@@ -254,9 +254,22 @@ impl<W: Workload> HistoryChecker<W> {
                 format_args!("{here} is stamped {} ms too late", ahead.0 / 1_000_000),
             ));
         }
-        self.check_fifo(&frame)?;
-        self.check_audit_note(&frame)?;
-        W::execute(&mut self.reference, &frame)
+        if frame.header().command_count() > 1 {
+            crate::trace::count("shared frame committed");
+        }
+        let commands = frame.commands().map_err(|error| broken("frame", format_args!("{error}")))?;
+        let mut commands = commands.after(last);
+        while let Some(command) = commands.next_command() {
+            self.execute(&command)?;
+            self.frames.push(Rc::clone(bytes));
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, command: &Frame<'_>) -> Verdict {
+        self.check_fifo(command)?;
+        self.check_audit_note(command)?;
+        W::execute(&mut self.reference, command)
             .map_err(|error| broken("execution", format_args!("{error}")))?;
         let Self { reference, events, record, .. } = self;
         for bytes in reference.events_mut() {
@@ -273,8 +286,7 @@ impl<W: Workload> HistoryChecker<W> {
             events.push(bytes.to_vec().into_boxed_slice());
         }
         self.digests.push(self.reference.digest());
-        self.frames.push(Rc::clone(bytes));
-        self.positions.push(here);
+        self.positions.push(command.position());
         Ok(())
     }
 
@@ -372,9 +384,14 @@ impl<W: Workload> HistoryChecker<W> {
     fn replay(&self, upto: Position) -> Result<Replica<W::Machine>, Violation> {
         let mut replica =
             Replica::empty(&W::config(&self.configuration)).expect("the configured limits are small");
-        for bytes in &self.frames[..upto.seq.0 as usize] {
-            let frame = Frame::read(bytes).map_err(|error| broken("frame", format_args!("{error}")))?;
-            W::execute(&mut replica, &frame).map_err(|error| broken("execution", format_args!("{error}")))?;
+        for copies in self.frames[..upto.seq.0 as usize].chunk_by(Rc::ptr_eq) {
+            let commands = Frame::read(&copies[0]).and_then(|frame| frame.commands());
+            let commands = commands.map_err(|error| broken("frame", format_args!("{error}")))?;
+            let mut commands = commands.after(replica.position());
+            while let Some(command) = commands.next_command().filter(|it| it.position().seq <= upto.seq) {
+                W::execute(&mut replica, &command)
+                    .map_err(|error| broken("execution", format_args!("{error}")))?;
+            }
         }
         Ok(replica)
     }

@@ -30,18 +30,25 @@ impl RecordSource for OtherLog {
 /// The records among these numbers that pass their checksum.
 fn salvage(log: &StoredLog, numbers: RangeInclusive<u64>) -> Records {
     let mut bytes = Vec::new();
-    for at in numbers.map(|number| number as usize - 1).take_while(|at| *at < log.written().len()) {
+    for at in numbers.clone().map(|number| number as usize - 1).take_while(|at| *at < log.written().len()) {
         bytes.extend_from_slice(log.damaged.get(&at).copied().unwrap_or(&log.written()[at]));
         bytes.resize(bytes.len().next_multiple_of(8), 0);
     }
-    intact_records(&bytes).map(|(number, record)| (number, record.into())).collect()
+    let wanted = intact_records(&bytes).filter(|(number, _)| numbers.contains(number));
+    wanted.map(|(number, record)| (number, record.into())).collect()
+}
+
+/// The index at which the segment with index `at` begins. A segment never begins within a frame.
+fn segment_start(log: &StoredLog, at: usize) -> usize {
+    log.extent_of(at / SEGMENT as usize * SEGMENT as usize).start
 }
 
 fn flip(log: &mut StoredLog, at: usize, random: &mut Random) {
     let mut bytes = log.written()[at].to_vec();
     let bit = random.index(8 * bytes.len());
     bytes[bit / 8] ^= 1 << (bit % 8);
-    log.damaged.insert(at, bytes.leak());
+    let bytes = &*bytes.leak();
+    log.damaged.extend(log.extent_of(at).map(|at| (at, bytes)));
 }
 
 impl<W: Workload> Simulation<W> {
@@ -60,7 +67,7 @@ impl<W: Workload> Simulation<W> {
         let common = random.per_mille(300).then(|| random.next());
         for (logger, log) in &logs {
             let safe = (log.borrow().synced() as u64).min(self.checker.last().seq.0);
-            let sealed = safe.saturating_sub(1) / SEGMENT * SEGMENT;
+            let sealed = segment_start(&log.borrow(), safe.saturating_sub(1) as usize) as u64;
             let is_committed = |seq| log.borrow().position_of(seq) == self.checker.position_at(seq);
             if sealed == 0 || !is_committed(Seq(sealed + 1)) {
                 continue;
@@ -118,11 +125,11 @@ impl<W: Workload> Simulation<W> {
                 Box::new(OtherLog(self.log_of(other).filter(|_| reaches(other)))) as Box<dyn RecordSource>
             })
             .collect();
-        let first = at as u64 / SEGMENT * SEGMENT + 1;
+        let first = segment_start(&log.borrow(), at) as u64 + 1;
         let (range, own) = {
             let log = log.borrow();
             let later = (at..log.written().len()).find(|later| !log.damaged.contains_key(later));
-            let last = later.unwrap_or(at) as u64 + 1;
+            let last = log.extent_of(later.unwrap_or(at)).end as u64;
             let (before, end) = (log.position_of(Seq(first - 1)), later.and(log.position_of(Seq(last))));
             (
                 DamagedRange { stream: Stream::Frames, first, last, before, end, hash: None },
@@ -138,7 +145,7 @@ impl<W: Workload> Simulation<W> {
         if !records
             .iter()
             .map(|record| &**record)
-            .eq(log.written()[indexes.clone()].iter().map(|record| &**record))
+            .eq(log.records(indexes.clone()).iter().map(|record| &**record))
         {
             return Err(broken(
                 "repair",

@@ -59,7 +59,8 @@ pub fn run_workload<W: Workload>(
             .unwrap_or_else(|panic| Err(broken("assertion", format_args!("{}", panic_message(&*panic)))));
         let logs = simulation.disks.iter().flatten().map(|disk| disk.frames.borrow());
         let longest = logs.max_by_key(|log| log.written().len());
-        let verdict = longest.map_or(Ok(()), |log| simulation.clients.check_log(log.written())).and(verdict);
+        let frames = longest.map(|log| log.records(0..log.written().len()));
+        let verdict = frames.map_or(Ok(()), |frames| simulation.clients.check_log(&frames)).and(verdict);
         if let Err(violation) = &verdict {
             trace::set_context(simulation.now(), "checker");
             trace::log(format_args!("{violation}"));

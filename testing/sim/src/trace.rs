@@ -155,6 +155,8 @@ pub const ON_REQUEST: &[(&str, &str)] = &[
     ("operator quarantined", ""),
     ("operator's instruction given", ""),
     ("audit note logged", ""),
+    ("shared frame committed", ""),
+    ("shared frame truncated", ""),
     ("sequencer replaced since an operator asked for it", ""),
     ("hot engine replaced since an operator asked for it", ""),
     ("command left out", "skipped: this command is quarantined"),

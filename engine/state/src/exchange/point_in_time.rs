@@ -125,19 +125,25 @@ impl PointInTimeReplay {
         };
         let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
         let mut frames = client.fetch_log(replica.position(), upto)?;
-        while let Some(bytes) = frames.next_frame()? {
+        'log: while let Some(bytes) = frames.next_frame()? {
             let frame = Frame::read(bytes).expect("the logger has checked it");
-            if !moment.includes(frame.position().seq, frame.header().timestamp) {
-                break;
-            }
-            let position = frame.position();
-            let is_skipped = self.skipped.contains(&position);
-            match catch_panic(|| if is_skipped { replica.skip(&frame) } else { replica.apply(&frame) }) {
-                Ok(applied) => applied?,
-                Err(words) => {
-                    tracing::warn!(%position, "this command makes the execution panic, and is left out: {words}");
-                    self.skipped.push(position);
-                    return Ok(());
+            let unreadable = |reason| Divergence::Unreadable { at: frame.position(), reason };
+            let mut commands = frame.commands().map_err(unreadable)?.after(replica.position());
+            while let Some(command) = commands.next_command() {
+                let position = command.position();
+                if position.seq > upto.seq || !moment.includes(position.seq, command.header().timestamp) {
+                    break 'log;
+                }
+                let is_skipped = self.skipped.contains(&position);
+                match catch_panic(
+                    || if is_skipped { replica.skip(&command) } else { replica.apply(&command) },
+                ) {
+                    Ok(applied) => applied?,
+                    Err(words) => {
+                        tracing::warn!(%position, "this command makes the execution panic, and is left out: {words}");
+                        self.skipped.push(position);
+                        return Ok(());
+                    }
                 }
             }
         }

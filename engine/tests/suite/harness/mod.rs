@@ -85,7 +85,12 @@ impl Wires {
     pub fn sequence(&mut self, epoch: u32, frames: &[Vec<u8>]) {
         let session = NAMES.of(StreamKind::Sequenced, Epoch(epoch));
         let all = self.sessions.entry(session).or_default();
-        all.extend(frames.iter().map(|bytes| (position(bytes).seq.0, bytes.clone())));
+        for bytes in frames {
+            let (first, last) =
+                (wire::Frame::read(bytes).expect("whole").header().first_seq(), position(bytes).seq);
+            all.extend((first.0..last.0).map(|number| (number, wire::shared_frame::PLACEHOLDER.to_vec())));
+            all.insert(last.0, bytes.clone());
+        }
     }
 }
 

@@ -350,3 +350,29 @@ fn the_comparison_finds_every_fault_of_the_model() {
     let unnoticed: Vec<Fault> = Fault::ALL.into_iter().filter(is_unnoticed).collect();
     assert_eq!(unnoticed, []);
 }
+
+#[test]
+fn engine_and_model_agree_on_commands_that_share_frames() {
+    const ROUNDS: usize = 1_000;
+    const COMMANDS_PER_ROUND: usize = 20;
+    let mut random = SmallRng::seed_from_u64(10);
+    // The generator needs the result of each command before it draws the next, so a second pair runs ahead.
+    let [mut ahead, mut pair] = [(); 2].map(|()| world(WORLD, None).unwrap());
+    let mut generator = Generator::under(Rules(1));
+    for pair in [&mut ahead, &mut pair] {
+        pair.apply(GATEWAY, INCARNATION, &LATEST.activated(0).unwrap()).unwrap();
+    }
+    generator.go_on_under(LATEST.rules);
+    let mut frames = 0;
+    for round in 0..ROUNDS {
+        let steps = [(); COMMANDS_PER_ROUND].map(|()| {
+            let step = generator.draw(&mut ahead, Draw::new(std::array::from_fn(|_| random.random())));
+            ahead.apply(step.source, step.incarnation, &step.command).unwrap();
+            step
+        });
+        pair.venue.log.now = pair.venue.log.now.max(steps[0].now);
+        frames += pair.apply_shared(&steps).unwrap_or_else(|why| panic!("round {round}: {why}"));
+        pair.compare().unwrap_or_else(|why| panic!("round {round}: {why}"));
+    }
+    assert!(frames < ROUNDS * COMMANDS_PER_ROUND * 3 / 4, "{frames} frames");
+}

@@ -2,11 +2,11 @@
 
 use app::{EventSink, Machine, Replica, RestoreError};
 use cluster::Schema;
-use cluster::text::{DIVERGENCE_HINT, FormatWith, frame_line};
+use cluster::text::{DIVERGENCE_HINT, FormatWith, command_line};
 use sessions::{Service, ServiceMachine, schema_of};
 use sim::history::{Verdict, broken};
 use std::rc::Rc;
-use wire::{Event, Frame};
+use wire::{Event, Frame, Position};
 
 /// A replica's events and snapshot after one command.
 struct Outcome {
@@ -60,28 +60,33 @@ fn compare<S: Service>(log: &[Rc<[u8]>], restores: bool) -> Result<(), String> {
     let sink = || EventSink::with_capacity(4);
     let [mut one, mut other] = [(); 2].map(|()| Replica::new(ServiceMachine::<S>::default(), sink()));
     let schema = schema_of::<S>();
-    for frame in log.iter().map_while(|bytes| Frame::read(bytes).ok()) {
-        let mut step = || {
-            let expected = Outcome::of(&mut one, &frame)?;
-            expected.compare(&Outcome::of(&mut other, &frame)?, schema)?;
-            if restores {
-                let restored = ServiceMachine::default().restore(&mut &expected.snapshot[..]).map_err(
-                    |(RestoreError::Io(error)
-                     | RestoreError::Invalid(error)
-                     | RestoreError::OtherConfig(error))| {
-                        format!("`restore` fails after it: {error}")
-                    },
-                )?;
-                other = Replica::restore(restored, sink(), one.checkpoint());
-            }
-            Ok(())
-        };
-        step().map_err(|how: String| {
-            format!(
-                "The first command that shows it is\n  {}\nwhere {how}",
-                frame_line(schema, frame.bytes())
-            )
-        })?;
+    let mut step = |command: &Frame<'_>| {
+        let expected = Outcome::of(&mut one, command)?;
+        expected.compare(&Outcome::of(&mut other, command)?, schema)?;
+        if restores {
+            let restored = ServiceMachine::default().restore(&mut &expected.snapshot[..]).map_err(
+                |(RestoreError::Io(error)
+                 | RestoreError::Invalid(error)
+                 | RestoreError::OtherConfig(error))| {
+                    format!("`restore` fails after it: {error}")
+                },
+            )?;
+            other = Replica::restore(restored, sink(), one.checkpoint());
+        }
+        Ok(())
+    };
+    let mut last = Position::GENESIS;
+    for commands in log.iter().map_while(|bytes| Frame::read(bytes).and_then(|frame| frame.commands()).ok()) {
+        let mut commands = commands.after(last);
+        while let Some(command) = commands.next_command() {
+            step(&command).map_err(|how: String| {
+                format!(
+                    "The first command that shows it is\n  {}\nwhere {how}",
+                    command_line(schema, &command)
+                )
+            })?;
+            last = command.position();
+        }
     }
     Ok(())
 }

@@ -5,7 +5,7 @@
 //! ticks that a sequencer would add.
 
 use app::{EventSink, Replica};
-use cluster::text::frame_line;
+use cluster::text::command_line;
 use sessions::{Service, ServiceMachine, schema_of};
 use std::rc::Rc;
 use wire::command::Tick;
@@ -28,7 +28,7 @@ pub(super) struct Epilogue {
     pub(super) log: Vec<Rc<[u8]>>,
     /// The events of the added ticks.
     pub(super) events: Vec<Vec<u8>>,
-    /// A description of each frame during which the service panicked.
+    /// A description of each command during which the service panicked.
     pub(super) panics: Vec<String>,
 }
 
@@ -63,17 +63,19 @@ impl Epilogue {
         replica: &mut Replica<ServiceMachine<S>>,
         bytes: &Rc<[u8]>,
     ) -> Option<()> {
-        let frame = Frame::read(bytes).ok()?;
+        let mut commands = Frame::read(bytes).ok()?.commands().ok()?.after(replica.position());
         self.log.push(Rc::clone(bytes));
-        let before = replica.machine().failures().panics;
-        engine_state::catch_panic(|| replica.apply(&frame)).ok()?.ok()?;
-        let failures = replica.machine().failures();
-        if failures.panics > before {
-            self.panics.push(format!(
-                "the service has panicked: {}\nin this command, or in a timer that was due before it:\n  {}",
-                failures.last_panic,
-                frame_line(schema_of::<S>(), frame.bytes())
-            ));
+        while let Some(command) = commands.next_command() {
+            let before = replica.machine().failures().panics;
+            engine_state::catch_panic(|| replica.apply(&command)).ok()?.ok()?;
+            let failures = replica.machine().failures();
+            if failures.panics > before {
+                self.panics.push(format!(
+                    "the service has panicked: {}\nin this command, or in a timer that was due before it:\n  {}",
+                    failures.last_panic,
+                    command_line(schema_of::<S>(), &command)
+                ));
+            }
         }
         Some(())
     }

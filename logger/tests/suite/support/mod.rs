@@ -682,6 +682,7 @@ impl Process {
 /// A history of frames.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
+    /// What the stream carries under each number: a frame or a placeholder.
     pub(crate) frames: Vec<Vec<u8>>,
     pub(crate) positions: Vec<Position>,
     nonce: u64,
@@ -732,6 +733,40 @@ impl History {
         for _ in 0..count {
             self.stamp(self.epoch(), &Tick {});
         }
+    }
+
+    /// Adds `count` frames, each of which `size` requests share.
+    pub(crate) fn requests(&mut self, count: usize, size: usize) {
+        let id = wire::ClOrdId::new(b"id").unwrap();
+        let cancel = wire::command::CancelOrder {
+            session: SessionId(1),
+            client_seq: 0,
+            instrument: wire::InstrumentId(1),
+            side: wire::command::Side::Buy,
+            reserved: [0; 3],
+            cl_ord_id: id,
+            orig_cl_ord_id: id,
+        };
+        let (mut builder, mut to) = (wire::shared_frame::FrameBuilder::default(), [0; MAX_FRAME_LEN]);
+        for _ in 0..count {
+            let before = self.last();
+            for source_seq in (before.seq.0 + 1..).take(size).map(SourceSeq) {
+                let origin =
+                    Origin { source: NodeId(9), incarnation: Incarnation(1), source_seq, received: Nanos(0) };
+                let length = frame::write(&mut to, origin, &cancel);
+                assert!(builder.add(&wire::Frame::read(&to[..length]).unwrap()));
+            }
+            let mut bytes = builder.finish().unwrap().to_vec();
+            let last = frame::stamp(&mut bytes, before, before.epoch, Nanos(before.seq.0));
+            self.frames.extend((1..size).map(|_| wire::shared_frame::PLACEHOLDER.to_vec()).chain([bytes]));
+            self.positions
+                .extend((before.seq.0 + 1..=last.seq.0).map(|seq| Position { seq: wire::Seq(seq), ..last }));
+        }
+    }
+
+    /// The frames as a log stores them.
+    pub(crate) fn records(&self) -> Vec<Vec<u8>> {
+        self.frames.iter().filter(|frame| !wire::shared_frame::is_placeholder(frame)).cloned().collect()
     }
 
     fn stamp<B: CommandBody>(&mut self, epoch: Epoch, body: &B) {

@@ -1,9 +1,13 @@
 //! A zero-copy view of the consecutive frames in one datagram, so that a node can consume them in a single
 //! call.
+//!
+//! A frame that several commands [share](wire::shared_frame) is preceded by placeholders, which take up
+//! sequence numbers of the stream. Consumers never see them.
 
 use crate::gap::Delivery;
 use crate::mold::Blocks;
 use crate::verdict::Verdict;
+use wire::shared_frame::is_placeholder;
 use wire::{Frame, FrameError};
 
 /// A callback that consumes a prefix of a batch and returns how many frames it took. The rest count as
@@ -12,9 +16,9 @@ pub type TakeBatch<'a> = &'a mut dyn FnMut(&FrameBatch<'_>) -> usize;
 
 /// Adapts a batch callback into a per-frame callback by wrapping each frame in a batch of one.
 pub(crate) fn singly(take: TakeBatch<'_>) -> impl FnMut(u64, &[u8]) -> Delivery {
-    |number, frame| match take(&FrameBatch::single(number, frame)) {
-        0 => Delivery::Refused,
-        _ => Delivery::Accepted,
+    |number, frame| {
+        let is_taken = is_placeholder(frame) || take(&FrameBatch::single(number, frame)) > 0;
+        if is_taken { Delivery::Accepted } else { Delivery::Refused }
     }
 }
 
@@ -82,25 +86,42 @@ impl<'a> FrameBatch<'a> {
         Some(Self { first: self.first + count as u64, count: self.count - count, ..self })
     }
 
+    /// The bytes under each sequence number, including placeholders.
+    #[inline]
+    pub(crate) fn blocks(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let (mut next, mut tail) = (Some(self.head), self.tail.clone());
+        std::iter::from_fn(move || next.take().or_else(|| tail.next()))
+    }
+
     /// The bytes of each frame.
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-        let (mut next, mut tail) = (Some(self.head), self.tail.clone());
-        std::iter::from_fn(move || next.take().or_else(|| tail.next()))
+        self.blocks().filter(|block| !is_placeholder(block))
+    }
+
+    /// How many sequence numbers are consumed once a consumer has taken `frames` frames: all those before the
+    /// first frame that it refused.
+    #[inline]
+    pub(crate) fn numbers_consumed(&self, frames: usize) -> usize {
+        if frames == self.count {
+            return frames;
+        }
+        let mut offsets = self.blocks().enumerate().filter(|(_, block)| !is_placeholder(block));
+        offsets.nth(frames).map_or(self.count, |(offset, _)| offset)
     }
 
     /// The packed form of each frame, or `None` if it did not arrive packed. The iterator never ends; zip it
     /// with the frames.
     #[inline]
     pub fn packed(&self) -> impl Iterator<Item = Option<&'a [u8]>> + use<'a> {
-        let mut packed = self.packed.clone();
+        let mut packed = self.packed.clone().filter(|block| !is_placeholder(block));
         std::iter::repeat_with(move || packed.next())
     }
 
     /// Passes the frames to `take` in order, until it refuses one. Returns how many it accepted.
     #[inline]
     pub fn take_each(&self, mut take: impl FnMut(u64, &[u8]) -> Delivery) -> usize {
-        let numbered = self.iter().zip(self.first..);
+        let numbered = self.blocks().zip(self.first..).filter(|(block, _)| !is_placeholder(block));
         numbered.take_while(|(frame, number)| take(*number, frame).is_accepted()).count()
     }
 
@@ -125,9 +146,9 @@ impl<'a> FrameBatch<'a> {
 }
 
 /// Whether the frames form an unbroken hash chain, each continuing from the previous one.
-fn is_chained(mut frames: Blocks<'_>) -> bool {
+fn is_chained(blocks: Blocks<'_>) -> bool {
     let mut previous = None;
-    frames.all(|bytes| {
+    blocks.filter(|block| !is_placeholder(block)).all(|bytes| {
         Frame::read_verified(bytes).is_ok_and(|frame| {
             previous.replace(frame.position()).is_none_or(|previous| frame.follows(previous))
         })

@@ -2,14 +2,14 @@
 //! history. No I/O.
 
 use super::RepairError;
-use crate::segment::check_record;
+use crate::segment::{check_record, numbers_in};
 use crate::{Digest, SegmentHasher, Stream};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use wire::event::{PublishingEngine, set_publisher};
 use wire::{Event, Frame, Position, Seq};
 
-/// Messages with valid checksums, keyed by sequence number.
+/// Messages with valid checksums, keyed by sequence number. The key of a shared frame is its last number.
 pub type Records = BTreeMap<u64, Box<[u8]>>;
 
 /// A reassembled range: the position that precedes it, and its records.
@@ -60,8 +60,9 @@ impl DamagedRange {
         // Include the frame before the range. It supplies the starting position if the segment header is
         // damaged.
         let all = self.first.saturating_sub(1).max(1)..=self.last;
-        let lacks =
-            |number: &u64| !own.contains_key(number) && (*number >= self.first || self.before.is_none());
+        let lacks = |number: &u64| {
+            covering(own, *number).is_none() && (*number >= self.first || self.before.is_none())
+        };
         let missing = all.clone().find(lacks).zip(all.clone().rfind(lacks));
         let mut is_final = true;
         for numbers in missing.map(|(first, last)| first..=last).into_iter().chain([all]) {
@@ -105,8 +106,8 @@ impl DamagedRange {
         let found = copies.iter().filter_map(|copy| Some(Frame::read(copy.get(&previous)?).ok()?.position()));
         plain.into_iter().chain(self.before).chain(found).find_map(|before| {
             let (mut last, mut hasher, mut records) = (before, SegmentHasher::default(), Vec::new());
-            for number in self.first..=self.last {
-                let mut candidates = copies.iter().filter_map(|copy| copy.get(&number));
+            while last.seq.0 < self.last {
+                let mut candidates = copies.iter().filter_map(|copy| covering(copy, last.seq.0 + 1));
                 let (record, position) = candidates
                     .find_map(|record| Some((record, check_record(self.stream, last, record).ok()?)))?;
                 hasher.add(record);
@@ -117,9 +118,15 @@ impl DamagedRange {
                 Some(hash) => hasher.finish() == hash,
                 None => self.end.is_none_or(|end| end == last),
             };
-            is_proven.then(|| (before, records.into_iter().cloned().collect()))
+            is_proven.then(|| (before, records.into_iter().map(Box::from).collect()))
         })
     }
+}
+
+/// The record that covers `number`, if there is one.
+fn covering(records: &Records, number: u64) -> Option<&[u8]> {
+    let (last, record) = records.range(number..).next()?;
+    (last - number < numbers_in(record)).then_some(record)
 }
 
 /// An event's header names the engine that published it, and another logger may have received the same event

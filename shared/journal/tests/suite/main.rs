@@ -12,6 +12,7 @@ mod rate;
 mod reading;
 mod repair;
 mod sealing;
+mod shared_frames;
 mod support;
 mod syncing;
 mod write_amplification;

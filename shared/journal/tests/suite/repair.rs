@@ -170,3 +170,19 @@ fn frames_of_another_history_are_never_taken_and_damaged_copies_complete_each_ot
         assert!(contents(&journal) == messages);
     }
 }
+
+#[test]
+fn shared_frames_are_repaired_from_a_copy_whose_segments_end_elsewhere() {
+    let frames = Stamper::new().many_shared(40);
+    let copy = copy_of(&frames, Stream::Frames);
+    // The damage hits the header of a segment, the header of its first frame, or a later frame.
+    for (is_sealed, segment, at) in
+        [(true, 0, 2_000), (true, 1, 20), (false, 1, HEADER + 42), (false, 1, 1_500)]
+    {
+        let dir = written_in(true, &frames, options(Stream::Frames), is_sealed);
+        let intact = files(dir.path());
+        edit(&segments(dir.path())[segment], |bytes| bytes[at] ^= 2);
+        drop(open_with_repairs(dir.path(), Stream::Frames, &[&copy]).unwrap());
+        assert!(files(dir.path()) == intact, "byte {at} of segment {segment}");
+    }
+}

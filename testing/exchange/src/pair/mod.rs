@@ -23,7 +23,7 @@ pub use owned_command::OwnedCommand;
 pub use shrink::{Step, shortest};
 
 use crate::naive::{Fault, Market, Model};
-use crate::support::{OwnedEvent, TestVenue};
+use crate::support::{Log, OwnedEvent, TestVenue};
 use exchange::Limits;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -80,9 +80,28 @@ impl Pair {
         owned: &OwnedCommand,
     ) -> Result<(), String> {
         let bytes = owned.stamp(&mut self.venue.log, source, incarnation);
-        let applied = catch_unwind(AssertUnwindSafe(|| self.venue.apply(&bytes)));
+        self.apply_command(Frame::read(&bytes).expect("just stamped"), owned)
+    }
+
+    /// Like [`Pair::apply`] for each step, but lets the commands share frames where a gateway would. Returns how
+    /// many frames they took.
+    pub fn apply_shared(&mut self, steps: &[Step]) -> Result<usize, String> {
+        let alone =
+            steps.iter().map(|step| step.command.stamp(&mut Log::new(), step.source, step.incarnation));
+        let (frames, mut steps) = (self.venue.log.stamp_shared(alone), steps.iter());
+        for bytes in &frames {
+            let commands = Frame::read(bytes).and_then(|frame| frame.commands()).expect("just stamped");
+            let mut commands = commands.after(self.venue.replica.position());
+            while let Some(command) = commands.next_command() {
+                self.apply_command(command, &steps.next().ok_or("a frame has a surplus command")?.command)?;
+            }
+        }
+        steps.next().map_or(Ok(frames.len()), |step| Err(format!("{:?} is in no frame", step.command)))
+    }
+
+    fn apply_command(&mut self, frame: Frame<'_>, owned: &OwnedCommand) -> Result<(), String> {
+        let applied = catch_unwind(AssertUnwindSafe(|| self.venue.apply_command(frame)));
         let got = applied.map_err(|_| format!("{owned:?}\nthe engine panicked"))?;
-        let frame = Frame::read(&bytes).expect("just stamped");
         let want = self.model.apply(&frame);
         for at in 0..got.len().max(want.len()) {
             let (got, want) = (got.get(at), want.get(at));

@@ -79,6 +79,26 @@ impl Log {
         Origin { source, incarnation, source_seq: SourceSeq(1), received: Nanos(1) }
     }
 
+    /// Sequences the commands of these frames anew, as a gateway under rules 10 would send them: consecutive
+    /// short requests of one sender share a frame.
+    pub fn stamp_shared(&mut self, commands: impl IntoIterator<Item = Vec<u8>>) -> Vec<Vec<u8>> {
+        let (mut builder, mut frames) = (wire::shared_frame::FrameBuilder::default(), Vec::new());
+        for (bytes, number) in commands.into_iter().zip(1..) {
+            let mut header = *frame::header_of(&bytes).expect("it is a frame");
+            (header.source_seq, header.timestamp) = (SourceSeq(number), Nanos(1));
+            let bytes = [zerocopy::IntoBytes::as_bytes(&header), &bytes[frame::FRAME_HEADER_LEN..]].concat();
+            let command = Frame::of_bytes(&bytes).expect("it is a frame");
+            if !builder.add(&command) {
+                frames.extend(builder.finish().map(<[u8]>::to_vec));
+                if !builder.add(&command) {
+                    frames.push(bytes);
+                }
+            }
+        }
+        frames.extend(builder.finish().map(<[u8]>::to_vec));
+        frames.into_iter().map(|bytes| self.stamp_frame(bytes)).collect()
+    }
+
     pub fn stamp_frame(&mut self, mut bytes: Vec<u8>) -> Vec<u8> {
         self.now = Nanos(self.now.0 + 1);
         self.last = frame::stamp(&mut bytes, self.last, self.epoch, self.now);
@@ -198,7 +218,11 @@ impl TestVenue {
 
     /// Executes a sequenced frame.
     pub fn apply(&mut self, bytes: &[u8]) -> Vec<SentEvent> {
-        let frame = Frame::read(bytes).expect("just stamped");
+        self.apply_command(Frame::read(bytes).expect("just stamped"))
+    }
+
+    /// Executes one of the commands of a sequenced frame.
+    pub fn apply_command(&mut self, frame: Frame<'_>) -> Vec<SentEvent> {
         // A test may have given the replica frames by itself.
         if self.general().is_none() && self.replica.machine().rules().forgets_old_ids() {
             self.general.insert(Box::new(self.replica.clone())).use_general_path_only();

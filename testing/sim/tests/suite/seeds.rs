@@ -37,7 +37,11 @@ fn the_same_seed_makes_the_same_run() {
 #[test]
 fn new_seeds_violate_no_guarantee() {
     let occurred = check(10_000..10_000 + NEW_SEEDS);
-    assert!(occurred.contains("acknowledgement withdrawn during its sync"), "{occurred:?}");
+    for situation in
+        ["acknowledgement withdrawn during its sync", "shared frame committed", "shared frame truncated"]
+    {
+        assert!(occurred.contains(situation), "{situation}: {occurred:?}");
+    }
 }
 
 #[test]

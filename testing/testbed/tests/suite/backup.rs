@@ -104,6 +104,35 @@ fn a_restore_to_a_chosen_frame_wins_over_a_host_that_kept_the_later_history() {
 }
 
 #[test]
+fn a_restore_can_end_between_two_orders_that_share_a_frame() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    hosts.place(1, "first", 1);
+    let names = ["shared-a", "shared-b", "shared-c", "shared-d"];
+    let mut client = hosts.client(1);
+    client.orders(&names);
+    client.take_message(|message| message.contains("|11=shared-d|"));
+    drop(client);
+    hosts.settle();
+    hosts.console("backup --to copy");
+    let dump = hosts.console("log dump copy/log");
+    // A line begins with the command's epoch, sequence number and chain hash.
+    let position = |name| -> Vec<&str> {
+        let line = dump.lines().find(|line| line.contains(name)).unwrap_or_else(|| panic!("{name}: {dump}"));
+        line.split([':', ' ']).take(3).collect()
+    };
+    let (kept, dropped) = (position("shared-b"), position("shared-c"));
+    assert_eq!(kept[2], dropped[2], "the orders share a frame: {dump}");
+
+    lose_all_data(&mut hosts);
+    let done = hosts.console(&format!("restore --from copy --until {} --accept-loss", kept[1]));
+    assert_eq!(number_after(&done, "Frame ").to_string(), dropped[1]);
+    hosts.start_all();
+    let names = names.map(str::to_owned);
+    assert_eq!((hosts.count_open(1, &names[..2]), hosts.count_open(1, &names[2..])), (2, 0));
+}
+
+#[test]
 fn a_damaged_backup_says_where_it_ends() {
     let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
     hosts.start_all();

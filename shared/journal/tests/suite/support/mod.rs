@@ -85,6 +85,25 @@ impl Stamper {
     pub(crate) fn many(&mut self, count: u64) -> Vec<Vec<u8>> {
         (0..count).map(|nth| self.next(nth + 1)).collect()
     }
+
+    /// Frames that one to thirteen commands share.
+    pub(crate) fn many_shared(&mut self, count: u64) -> Vec<Vec<u8>> {
+        (0..count).map(|nth| self.next_shared(nth * 5 % 13 + 1)).collect()
+    }
+
+    fn next_shared(&mut self, commands: u64) -> Vec<u8> {
+        let (mut builder, mut to) = (shared_frame::FrameBuilder::default(), [0; MAX_FRAME_LEN]);
+        for source_seq in (1..=commands).map(SourceSeq) {
+            let origin =
+                Origin { source: NodeId(3), incarnation: Incarnation(1), source_seq, received: Nanos(5) };
+            let body = [[source_seq.0 as u8; 40], [0; 40]].concat();
+            let length = frame::write_any(&mut to, origin, 0x20, &body);
+            assert!(builder.add(&Frame::read(&to[..length]).unwrap()));
+        }
+        let mut bytes = builder.finish().unwrap().to_vec();
+        self.last = stamp(&mut bytes, self.last, self.epoch, Nanos(9));
+        bytes
+    }
 }
 
 pub(crate) fn event(number: u64) -> Vec<u8> {

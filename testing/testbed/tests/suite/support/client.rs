@@ -87,12 +87,17 @@ impl Client {
     }
 
     pub(crate) fn send(&mut self, kind: &str, fields: &str) {
+        let message = self.encode(kind, fields);
+        self.stream.write_all(message.as_bytes()).expect("the gateway reads");
+    }
+
+    fn encode(&mut self, kind: &str, fields: &str) -> String {
         let time = self.time();
         let body = format!("35={kind}|49={}|56=LOCKSTEP|34={}|52={time}|{fields}", self.comp_id, self.next);
         self.next += 1;
         let whole = format!("8=FIX.4.4|9={}|{body}", body.len()).replace('|', "\x01");
         let sum = whole.bytes().fold(0_u8, u8::wrapping_add);
-        write!(self.stream, "{whole}10={sum:03}\x01").expect("the gateway reads");
+        format!("{whole}10={sum:03}\x01")
     }
 
     fn time(&self) -> String {
@@ -101,8 +106,16 @@ impl Client {
 
     /// Sends an order that will not be matched.
     pub(crate) fn order(&mut self, name: &str) {
+        self.orders(&[name]);
+    }
+
+    /// Sends such orders in one write, so that the gateway reads them in one duty cycle.
+    pub(crate) fn orders(&mut self, names: &[&str]) {
         let time = self.time();
-        self.send("D", &format!("11={name}|55=AMZN|54=1|60={time}|38=10|40=2|44=100.00|"));
+        let encode =
+            |name| self.encode("D", &format!("11={name}|55=AMZN|54=1|60={time}|38=10|40=2|44=100.00|"));
+        let messages: String = names.iter().map(encode).collect();
+        self.stream.write_all(messages.as_bytes()).expect("the gateway reads");
     }
 
     /// Sends an order that is cancelled at once, since nothing matches it.

@@ -35,8 +35,8 @@ impl SealChain {
     pub(crate) fn add(&mut self, seen: &ScannedRecord<'_>) {
         let number = seen.position.seq.0;
         if self.open.as_ref().is_none_or(|(segment, ..)| *segment != seen.segment) {
-            let begun =
-                SegmentHash { file: seen.file.into(), first: number, last: number, hash: Digest::default() };
+            let first = seen.header.first();
+            let begun = SegmentHash { file: seen.file.into(), first, last: number, hash: Digest::default() };
             let before = self.open.replace((seen.segment, begun, SegmentHasher::default()));
             self.completed_hashes.extend(before.map(|(_, completed_hashes, hasher)| SegmentHash {
                 hash: hasher.finish(),

@@ -40,3 +40,24 @@ fn a_dump_has_a_line_for_each_wanted_command() {
         );
     }
 }
+
+#[test]
+fn segments_that_begin_with_a_shared_frame_match_their_seals() {
+    let dir = tempdir().unwrap();
+    let mut history = History::first(0);
+    history.requests(60, 5);
+    let options = journal::Options {
+        cluster: 1,
+        stream: journal::Stream::Frames,
+        segment_len: journal::MIN_SEGMENT_LEN,
+        create: true,
+        power_cut: false,
+    };
+    let (mut log, _) = journal::Journal::open(dir.path(), &options, &mut |_| {}).unwrap();
+    history.records().iter().for_each(|frame| log.append(frame).unwrap());
+    log.sync_now().unwrap();
+    let mut syncer = log.syncer();
+    let seals: Vec<_> = std::iter::from_fn(|| syncer.seal_once().unwrap()).collect();
+    assert!(seals.len() > 1);
+    assert_eq!(logger::verify(dir.path(), &mut |_| {}).unwrap().seals, seals);
+}

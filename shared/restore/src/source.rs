@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 use archive::SnapshotStore;
 use backup::{EVENTS, Extent, FetchError, LOG, SNAPSHOTS};
 use engine_state::{Moment, Replayer};
-use journal::{Expected, JournalError, ScannedRecord, SegmentHasher, Stream};
+use journal::{Expected, HEADER_LEN, JournalError, ScannedRecord, SegmentHasher, Stream};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Position, Seq};
@@ -253,7 +253,7 @@ pub(super) fn read(
     let mut visit = |record: ScannedRecord<'_>| {
         let (first, number) = (record.header.first(), record.position.seq.0);
         before.get_or_insert(record.header.before);
-        if number == first {
+        if record.offset == HEADER_LEN as u64 {
             hasher = SegmentHasher::default();
         }
         hasher.add(record.message);

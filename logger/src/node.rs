@@ -406,6 +406,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             Message::HotEngine(_) | Message::Disputes(_) | Message::MulticastsOnRequest => {
                 inbox.push((from, message));
             }
+            Message::Heartbeat(heartbeat) if heartbeat.role == Role::Engine => inbox.push((from, message)),
             _ => {}
         })?;
         for (from, message) in inbox.drain(..) {

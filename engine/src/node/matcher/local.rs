@@ -94,11 +94,11 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         has_changed || resend_from.is_some()
     }
 
-    /// When this engine is to announce its digest. It first executes the waiting frames, so that the
-    /// announcement covers them.
+    /// When this engine is to announce its digest. It does so even while frames wait, because a busy engine
+    /// may never catch up with them.
     pub(super) fn announcement_at(&self) -> Option<Nanos> {
         let announces = self.instructions.is_hot && !self.is_muted && self.has_local_events();
-        let schedule = self.digest_schedule.as_ref().filter(|_| announces && !self.has_waiting_frames())?;
+        let schedule = self.digest_schedule.as_ref().filter(|_| announces)?;
         schedule.due_at(self.replica.position())
     }
 

@@ -13,8 +13,10 @@ use wire::Seq;
 
 /// A block is shared as soon as it has this many bytes, so that a burst of events is freed in pieces.
 const BLOCK_BYTES: usize = 32 << 10;
+/// The capacity of a buffer, which has room for one more event when its block is almost full.
+const BUFFER_BYTES: usize = BLOCK_BYTES + size_of::<u16>() + wire::MAX_MESSAGE_LEN;
 /// The most memory that blocks occupy while they wait for a slow reader.
-const MAX_HELD_BYTES: usize = 16 << 20;
+const MAX_HELD_BYTES: usize = 32 << 20;
 /// How many buffers of consumed blocks are kept for reuse.
 const MAX_SPARE_BUFFERS: usize = 64;
 
@@ -131,7 +133,7 @@ impl LocalWriter {
 
     /// Starts lending events, of which the first will have the number `next`.
     pub fn begin(&mut self, next: u64) {
-        self.restart(Some(Block { first: next, end: next, bytes: Vec::new() }));
+        self.restart(Some(Block { first: next, end: next, bytes: Vec::with_capacity(BUFFER_BYTES) }));
     }
 
     /// Stops lending events, and takes back those that readers have not consumed, since they may be wrong.
@@ -174,9 +176,16 @@ impl LocalWriter {
     fn share(&mut self) {
         let Self { events, open: Some(open), progress, spare_buffers } = self else { return };
         let full = (open.end > open.first).then(|| {
-            // A new buffer grows as needed, so an empty one is as good as a spare one.
-            let bytes = spare_buffers.pop().unwrap_or_default();
-            Arc::new(std::mem::replace(open, Block { first: open.end, end: open.end, bytes }))
+            // Copy a short block. If it kept its mostly empty buffer, a few hundred duty cycles would use up the
+            // memory for slow readers.
+            let bytes = if open.bytes.len() < BLOCK_BYTES / 2 {
+                open.bytes.clone()
+            } else {
+                let spare = spare_buffers.pop().unwrap_or_else(|| Vec::with_capacity(BUFFER_BYTES));
+                std::mem::replace(&mut open.bytes, spare)
+            };
+            open.bytes.clear();
+            Arc::new(Block { first: std::mem::replace(&mut open.first, open.end), end: open.end, bytes })
         });
         events.change(|state| {
             (state.progress, state.end) = (*progress, open.end);
@@ -190,6 +199,7 @@ impl LocalWriter {
                 let Some(block) = state.blocks.pop_front() else { break };
                 state.held_bytes -= block.bytes.capacity();
                 if spare_buffers.len() < MAX_SPARE_BUFFERS
+                    && block.bytes.capacity() >= BUFFER_BYTES
                     && let Some(Block { mut bytes, .. }) = Arc::into_inner(block)
                 {
                     bytes.clear();

@@ -58,6 +58,11 @@ impl LocalTiming {
         Nanos(10 * self.lead.0)
     }
 
+    /// How long a journal waits for a further confirmation of its local engine's digest.
+    const fn longest_unconfirmed(self) -> Nanos {
+        Nanos(60 * self.lead.0)
+    }
+
     /// How long a local engine must keep up before a reader returns to it.
     const fn probation(self) -> Nanos {
         Nanos(20 * self.lead.0)

@@ -11,8 +11,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use wire::{Nanos, Seq};
 
-/// A poll takes no further block after this many local events, so that a backlog cannot starve other work.
-const MAX_EVENTS_PER_POLL: u64 = 2_048;
+/// A poll takes no further block after this many local events, so that a backlog cannot starve other work. The
+/// limit must exceed what an engine on the same thread produces in one duty cycle, or the reader falls behind.
+const MAX_EVENTS_PER_POLL: u64 = 32_768;
 /// While events come from the local engine, the subscription expects this number. No stream reaches it, so the
 /// subscription drops what other readers have requested as duplicates, by the header alone.
 const BEYOND_ALL_EVENTS: u64 = u64::MAX / 2;
@@ -127,6 +128,11 @@ impl<S: Subscription> EventReader<S> {
         self.must_request = true;
     }
 
+    /// Handles the heartbeat of any engine, which has executed the commands up to `executed`.
+    pub fn handle_engine_heartbeat(&mut self, executed: Seq) {
+        self.watch.handle_heartbeat(executed);
+    }
+
     /// The subscription, whichever source is in use.
     pub fn network(&self) -> &S {
         &self.network
@@ -142,6 +148,7 @@ impl<S: Subscription> EventReader<S> {
     pub fn begin_session(&mut self, session: Session, next: u64) {
         let is_later = self.session.replace(session).is_none_or(|known| known.number() < session.number());
         (self.due, self.renew_at) = (None, None);
+        self.watch.handle_new_session();
         match &mut self.cursor {
             None => self.network.begin_session(session, next),
             Some(cursor) => {
@@ -180,10 +187,10 @@ impl<S: Subscription> EventReader<S> {
         take: TakeEvents<'_>,
     ) -> usize {
         let Self { local: Some(local), cursor, network, needs_confirmation, .. } = self else { return 0 };
-        let available = |progress: Progress| match progress {
-            _ if progress.session != session => Seq(0),
-            _ if *needs_confirmation => progress.executed.min(progress.confirmed),
-            _ => progress.executed,
+        let executed =
+            |progress: Progress| if progress.session == session { progress.executed } else { Seq(0) };
+        let available = |progress: Progress| {
+            if *needs_confirmation { executed(progress).min(progress.confirmed) } else { executed(progress) }
         };
         let (first, is_source) = (cursor.as_ref().map_or(network.expected(), |it| it.next), cursor.is_some());
         let mut next = first;
@@ -202,7 +209,10 @@ impl<S: Subscription> EventReader<S> {
         let health = match offer {
             Some(offer) if offer.is_next_gone => Err(Trouble::EventGone),
             Some(offer) if !offer.has_ended => {
-                self.watch.check(now, available(offer.progress), committed, self.wakes)
+                let executed = executed(offer.progress);
+                let confirmed =
+                    self.watch.check_confirmation(now, available(offer.progress), executed.min(committed));
+                confirmed.and_then(|()| self.watch.check(now, executed, committed, self.wakes))
             }
             _ => Err(Trouble::NotServing),
         };

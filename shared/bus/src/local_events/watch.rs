@@ -1,8 +1,10 @@
 //! Decides whether a local engine keeps up well enough to be a reader's source. No I/O.
 //!
-//! The yardstick is the reader's own commit index. Any healthy engine executes up to there, so the reader
-//! needs no message from the engines that are ahead. Lag is measured in time, which is what clients notice,
-//! and so the limits hold at any rate of commands.
+//! The yardstick is the reader's own commit index, up to which any healthy engine executes. Lag is measured in
+//! time, which is what clients notice, and so the limits hold at any rate of commands.
+//!
+//! The multicast costs every host CPU time, so leaving an engine under heavy load makes matters worse unless
+//! another engine is doing better. A reader therefore keeps an engine that is no slower than the others.
 
 use super::LocalTiming;
 use wire::{Nanos, Seq};
@@ -18,6 +20,8 @@ pub(super) enum Trouble {
     Stalled,
     #[error("the engine of this process stays far behind")]
     FarBehind,
+    #[error("no other engine confirms the digest of the engine of this process")]
+    Unconfirmed,
     #[error("the stream of events begins again")]
     Resubscribed,
 }
@@ -38,13 +42,45 @@ struct Pursuit {
 pub(super) struct EngineWatch {
     timing: LocalTiming,
     pursuit: Option<Pursuit>,
+    /// The furthest position in any engine's heartbeat.
+    furthest_reported: Seq,
+    /// While executed commands lack a confirmation: the last confirmed one, and since when it is the last.
+    unconfirmed: Option<(Seq, Nanos)>,
     /// Since when there has been no trouble.
     healthy_since: Option<Nanos>,
 }
 
 impl EngineWatch {
     pub(super) fn new(timing: LocalTiming) -> Self {
-        Self { timing, pursuit: None, healthy_since: None }
+        Self { timing, pursuit: None, furthest_reported: Seq(0), unconfirmed: None, healthy_since: None }
+    }
+
+    /// Notes how far an engine has executed, according to its heartbeat.
+    pub(super) fn handle_heartbeat(&mut self, executed: Seq) {
+        self.furthest_reported = self.furthest_reported.max(executed);
+    }
+
+    /// Discards the reported positions, because an epoch reuses sequence numbers after an accepted loss.
+    pub(super) fn handle_new_session(&mut self) {
+        self.furthest_reported = Seq(0);
+    }
+
+    /// Judges the confirmations of an engine's digest. They come from the hot engine, so if they are merely
+    /// late, its multicast would be late too. The limit is therefore much longer than that on progress.
+    pub(super) fn check_confirmation(
+        &mut self,
+        now: Nanos,
+        confirmed: Seq,
+        wanted: Seq,
+    ) -> Result<(), Trouble> {
+        let unchanged = self.unconfirmed.filter(|(known, _)| *known == confirmed);
+        self.unconfirmed = (confirmed < wanted).then_some(unchanged.unwrap_or((confirmed, now)));
+        match self.unconfirmed {
+            Some((_, since)) if now.since(since) >= self.timing.longest_unconfirmed() => {
+                Err(Trouble::Unconfirmed)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Judges an engine whose events are available up to the command `available`.
@@ -68,7 +104,12 @@ impl EngineWatch {
             Some(_) if self.stalls_at(are_events_awaited).is_some_and(|at| now >= at) => {
                 Err(Trouble::Stalled)
             }
-            Some(pursuit) if now.since(pursuit.since) >= self.timing.longest_lag() => Err(Trouble::FarBehind),
+            Some(pursuit)
+                if now.since(pursuit.since) >= self.timing.longest_lag()
+                    && available < self.furthest_reported =>
+            {
+                Err(Trouble::FarBehind)
+            }
             _ => {
                 self.healthy_since.get_or_insert(now);
                 Ok(())
@@ -102,9 +143,19 @@ mod tests {
 
     /// The first trouble, and its millisecond, of an engine whose position and commit index are `at(millis)`.
     fn first_trouble(is_awaited: bool, at: impl Fn(u64) -> (u64, u64)) -> Option<(u64, Trouble)> {
+        first_trouble_beside(is_awaited, |millis| at(millis).1, &at)
+    }
+
+    /// Like [`first_trouble`], while the fastest other engine reports the position `other(millis)`.
+    fn first_trouble_beside(
+        is_awaited: bool,
+        other: impl Fn(u64) -> u64,
+        at: impl Fn(u64) -> (u64, u64),
+    ) -> Option<(u64, Trouble)> {
         let mut watch = EngineWatch::new(TIMING);
         (0..1_000).find_map(|millis| {
             let (available, committed) = at(millis);
+            watch.handle_heartbeat(Seq(other(millis)));
             let checked = watch.check(Nanos::from_millis(millis), Seq(available), Seq(committed), is_awaited);
             Some((millis, checked.err()?))
         })
@@ -126,5 +177,20 @@ mod tests {
     #[test]
     fn an_engine_that_progresses_but_stays_far_behind_is_given_up() {
         assert_eq!(first_trouble(true, |millis| (millis, millis + 60)), Some((50, Trouble::FarBehind)));
+    }
+
+    #[test]
+    fn an_engine_that_is_no_slower_than_the_others_is_kept() {
+        assert_eq!(first_trouble_beside(true, |millis| millis, |millis| (millis, millis + 60)), None);
+    }
+
+    #[test]
+    fn confirmations_may_be_late_but_must_not_cease() {
+        let mut watch = EngineWatch::new(TIMING);
+        let mut is_unconfirmed = |millis: &u64| {
+            let confirmed = Seq(millis.min(&500) / 100);
+            watch.check_confirmation(Nanos::from_millis(*millis), confirmed, Seq(1_000)).is_err()
+        };
+        assert_eq!((0..1_000).find(&mut is_unconfirmed), Some(800));
     }
 }

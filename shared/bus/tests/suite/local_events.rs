@@ -199,7 +199,7 @@ fn local_events_wait_until_the_engine_has_entered_the_epoch_of_the_reader() {
 
 #[test]
 fn a_burst_beyond_the_memory_for_local_events_comes_from_the_network() {
-    const BURST: u64 = 20_000;
+    const BURST: u64 = 40_000;
     let mut host = Host::joined();
     host.commit(BURST);
     host.execute(1, BURST, BURST);

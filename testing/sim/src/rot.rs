@@ -8,7 +8,7 @@ use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
 use crate::workload::Workload;
 use journal::Stream;
-use journal::repair::{DamagedRange, RecordSource, Records, RepairError, intact_records};
+use journal::repair::{DamagedRange, RecordSource, Records, RepairError, intact_messages};
 use logger::{Resolution, resolve_damage};
 use std::cell::RefCell;
 use std::ops::RangeInclusive;
@@ -34,7 +34,7 @@ fn salvage(log: &StoredLog, numbers: RangeInclusive<u64>) -> Records {
         bytes.extend_from_slice(log.damaged.get(&at).copied().unwrap_or(&log.written()[at]));
         bytes.resize(bytes.len().next_multiple_of(8), 0);
     }
-    let wanted = intact_records(&bytes).filter(|(number, _)| numbers.contains(number));
+    let wanted = intact_messages(&bytes).filter(|(number, _)| numbers.contains(number));
     wanted.map(|(number, record)| (number, record.into())).collect()
 }
 

@@ -11,7 +11,9 @@ mod salvage;
 
 pub use patch::{Patch, plan};
 pub use range::{DamagedRange, Rebuilt, RecordSource, Records};
-pub use salvage::{DirectorySource, intact_records, salvage};
+#[allow(deprecated, reason = "the released function stays usable")]
+pub use salvage::intact_records;
+pub use salvage::{DirectorySource, intact_messages, salvage};
 
 use crate::JournalError;
 

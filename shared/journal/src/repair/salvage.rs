@@ -16,13 +16,22 @@ const READ_LEN: usize = 256 << 10;
 /// padding.
 const UNREADABLE: u8 = 0xFF;
 
-/// Yields every message in `bytes` that has a valid checksum and is not packed, with its sequence number. After
-/// damage, the search resumes at each 8-byte boundary.
+/// Yields every message in `bytes` that has a valid checksum, with its sequence number. Packed records are
+/// unpacked. After damage, the search resumes at each 8-byte boundary.
+pub fn intact_messages(bytes: &[u8]) -> impl Iterator<Item = (u64, Vec<u8>)> {
+    let mut buffer = Vec::new();
+    stored_records(bytes).map(move |(number, record)| {
+        (number, packing::message_of(record, &mut buffer).expect("the record is intact").to_vec())
+    })
+}
+
+/// Like [`intact_messages`], but borrows from `bytes`, and therefore has to skip packed records.
+#[deprecated(note = "skips the packed records of journals since rules version 9; use `intact_messages`")]
 pub fn intact_records(bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
     stored_records(bytes).filter(|(_, record)| !packing::is_packed(record))
 }
 
-/// Like [`intact_records`], but also yields packed records, as they are stored.
+/// Like [`intact_messages`], but yields the records as they are stored.
 pub(super) fn stored_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
     let mut buffer = Vec::new();
     std::iter::from_fn(move || {
@@ -75,9 +84,8 @@ pub(super) fn records_of(
 ) -> Records {
     let mut records = Records::new();
     if header_of(bytes).is_none_or(|(header, _)| (header.cluster, header.stream) == (cluster, stream)) {
-        let (found, mut buffer) = (stored_records(bytes.get(HEADER_LEN..).unwrap_or_default()), Vec::new());
-        for (number, record) in found.filter(|(number, _)| numbers.contains(number)) {
-            let message = packing::message_of(record, &mut buffer).expect("the record is intact");
+        let found = intact_messages(bytes.get(HEADER_LEN..).unwrap_or_default());
+        for (number, message) in found.filter(|(number, _)| numbers.contains(number)) {
             records.entry(number).or_insert_with(|| message.into());
         }
     }

@@ -14,6 +14,7 @@ use crate::subscriber::{Obstacle, Subscriber};
 use archive::{FetchedReports, SnapshotMetadata};
 use authentication::{LogonDecision, PasswordVerifier, PendingLogonLimits};
 use cluster::StreamState;
+use cluster::status::Overload;
 use frontend::{
     ClientEvent, CommandId, CommandSender, ConnectionId, ConnectionRejection, Frontend, FrontendStatus, Out,
     Restrictions, SessionOutput, ShedOrders,
@@ -297,6 +298,14 @@ impl ServiceFrontend {
         let Some(connection) = self.connections.get_mut(&id).filter(|it| !it.is_blocked) else {
             return false;
         };
+        // A gateway that is cut off may be in a history that was given up. It must neither begin to send that
+        // history, nor tell a follower of the surviving one that its position is lost.
+        let is_cut_off =
+            matches!(self.commands.admission.overload(), Some(Overload::Leaderless | Overload::Loggers));
+        if is_cut_off && !follower.has_begun {
+            return false;
+        }
+        follower.has_begun = true;
         match follower.write(&self.publications, &connection.caller, self.answered, &mut connection.unsent) {
             Ok(()) => return follower.next < self.publications.next(),
             Err(Obstacle::Ahead) => self.probe(now, id, out),

@@ -35,6 +35,8 @@ pub(crate) struct Subscriber {
     /// message had no hash, in which case only the publication number is checked.
     history: Option<u64>,
     is_checked: bool,
+    /// Whether the gateway has been in contact with the cluster at some time since the subscription began.
+    pub(crate) has_begun: bool,
     /// Whether publication numbers have been skipped since the last publication sent to this subscriber, for
     /// example because they were addressed to another caller. The gap must be announced before the next
     /// publication.
@@ -53,7 +55,7 @@ impl Subscriber {
         if let (Some(0), Ok(previous)) = (history, publications.get(next - 1)) {
             history = Some(previous.history);
         }
-        Self { next, history, is_checked: next == 1, has_skipped: false, probe: None }
+        Self { next, history, is_checked: next == 1, has_begun: false, has_skipped: false, probe: None }
     }
 
     /// The head of a message that tells the follower its position.

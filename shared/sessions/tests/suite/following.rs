@@ -2,6 +2,7 @@
 
 use crate::{Log, client};
 use archive::{FetchedReports, ReportRange};
+use cluster::status::Overload;
 use frontend::{ClientEvent, ConnectionId, Frontend, Out, SessionOutput};
 use sessions::ServiceFrontend;
 use sessions::client::{ClientCore, Cursor, Error, Follower, Requester};
@@ -145,6 +146,17 @@ fn after_a_restore_only_followers_that_have_seen_lost_publications_get_an_error(
         let mut restored = with("later", later);
         assert_eq!(restored.read(lost), Err(Error::HistoryLost(8)), "{later} later publications");
         assert_eq!(restored.read(kept).unwrap(), restored.published[3..]);
+    }
+}
+
+#[test]
+fn a_gateway_that_is_cut_off_neither_serves_its_history_nor_contradicts_another() {
+    let (surviving, mut abandoned) = (with("new", 5).cursor_after(8), with("lost", 7));
+    for overload in [Overload::Leaderless, Overload::Loggers] {
+        abandoned.gateway.commands_mut().admission.set_exchange_overload(Some(overload));
+        for cursor in [surviving, Cursor { next: 1, history: 0 }] {
+            assert_eq!(abandoned.read(cursor).unwrap(), [""; 0]);
+        }
     }
 }
 

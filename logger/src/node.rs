@@ -142,6 +142,8 @@ pub struct LoggerDisk<L, V> {
     pub promise_store: V,
     /// Whether the previous process's unsynced writes have survived.
     pub unsynced: Unsynced,
+    /// The durability under which earlier processes have acknowledged frames.
+    pub durability: Durability,
 }
 
 /// A logger, generic over the transport, its logs and the promise store.
@@ -220,10 +222,10 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         ports: LoggerPorts<T>,
         disk: LoggerDisk<L, V>,
     ) -> anyhow::Result<Self> {
-        let LoggerDisk { frames, events, mut promise_store, unsynced } = disk;
+        let LoggerDisk { frames, events, mut promise_store, unsynced, durability } = disk;
         let mut state = promise_store.load().context("cannot read the promise")?;
         let is_empty = frames.next() == 1;
-        if let Some(end) = state.incarnation_end(settings.durability, unsynced, is_empty) {
+        if let Some(end) = state.incarnation_end(durability, unsynced, is_empty) {
             let incarnation = std::mem::take(&mut state.incarnation);
             tracing::warn!(life = %incarnation, last = %frames.last_position(), "this logger's incarnation has ended and it requests another one: {end}");
         }

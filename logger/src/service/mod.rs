@@ -4,6 +4,7 @@
 mod archive_mover;
 mod copies;
 mod disk_threads;
+mod durability;
 mod event_rebuild;
 mod history_server;
 mod loss_watch;

@@ -1,6 +1,7 @@
 //! Opens the logger's journals, promise store and ports.
 
 use super::copies::RepairSources;
+use super::durability::DurabilityFile;
 use super::event_rebuild::EventRebuild;
 use super::page_cache::PageCache;
 use crate::{
@@ -119,9 +120,11 @@ pub(super) fn open(
             "this journal of events begins later than the history: followers and id indexes that need earlier events wait for another logger or the archive"
         );
     }
-    let syncers = Syncers { frames: frames.syncer(), events: events.as_ref().map(Journal::syncer) };
+    let mut syncers = Syncers { frames: frames.syncer(), events: events.as_ref().map(Journal::syncer) };
     let event_stream = events.is_some().then(|| configuration.follow_events(node)).transpose()?;
-    let disk = LoggerDisk { frames, events, promise_store, unsynced };
+    let stored_durability = DurabilityFile::read(&data)?;
+    let durability = stored_durability.of_existing_log(configuration.log.durability);
+    let disk = LoggerDisk { frames, events, promise_store, unsynced, durability };
     // The catch-up code, shared with other nodes, needs a snapshot loader. A logger never catches up from a
     // snapshot, so this loader's check can accept anything.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
@@ -142,6 +145,10 @@ pub(super) fn open(
         syncer.forget_failed_sync()?;
     }
     cache.note()?;
+    stored_durability.store(configuration.log.durability, || {
+        syncers.frames.sync_once()?;
+        Ok(())
+    })?;
     Ok((node, syncers))
 }
 

@@ -239,7 +239,7 @@ impl RecoveryMonitor {
                     "acknowledged requests that were in its memory only are gone (durability is \"written\")"
                 }
                 Durability::Synced => {
-                    "its log was taken away or is damaged (durability is \"synced\", so a power cut alone does not do that)"
+                    "its log was taken away or is damaged, or lost power before durability was changed to \"synced\""
                 }
             };
             let _ = writeln!(

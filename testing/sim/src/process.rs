@@ -119,6 +119,7 @@ impl<W: Workload> Process<W> {
                     events: keeps_events.then(|| disk.open_events()),
                     promise_store: disk.promise_store(),
                     unsynced: disk.unsynced,
+                    durability: configuration.log.durability,
                 };
                 let settings = LoggerSettings::of(configuration, entry, token);
                 Self::Logger(Box::new(LoggerNode::open(settings, ports, disk)?))

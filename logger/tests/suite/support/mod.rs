@@ -486,7 +486,8 @@ impl Process {
             requests: port(Inbox::Requests),
             status_publisher: StatusPublisher::new(cluster(), LOGGER, 1, Nanos::SECOND, speaker(STATUS)),
         };
-        let disk = LoggerDisk { frames, events: Some(events), promise_store, unsynced: start.unsynced };
+        let (unsynced, durability) = (start.unsynced, start.durability);
+        let disk = LoggerDisk { frames, events: Some(events), promise_store, unsynced, durability };
         let settings = LoggerSettings {
             cluster: cluster(),
             node: LOGGER,

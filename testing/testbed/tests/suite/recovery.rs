@@ -110,6 +110,26 @@ fn no_loss_is_offered_while_the_only_log_shows_a_sign_of_life() {
 }
 
 #[test]
+fn a_change_to_synced_after_a_power_cut_does_not_hide_the_loss() {
+    let mut hosts = Hosts::new(1, "[log]\ndurability = \"written\"\n");
+    hosts.start_all();
+    hosts.place(1, "unsynced", 1);
+    hosts.kill(1);
+    let boot = hosts.path("data/logger-1/boot-id");
+    std::fs::write(&boot, "an earlier boot").unwrap();
+    let text = std::fs::read_to_string(hosts.path("cluster.toml")).unwrap();
+    std::fs::write(hosts.path("cluster.toml"), text.replace("\"written\"", "\"synced\"")).unwrap();
+    hosts.start(1);
+    recover(&hosts, "", "Nothing was changed").unwrap();
+    recover(&hosts, ACCEPT, "has started").unwrap();
+
+    hosts.place(1, "synced", 1);
+    hosts.kill(1);
+    std::fs::write(&boot, "an earlier boot").unwrap();
+    hosts.start_all();
+}
+
+#[test]
 fn a_logger_that_cannot_write_is_named_with_the_cause() {
     let mut hosts = Hosts::new(1, "");
     hosts.start_all();

@@ -5,6 +5,7 @@
 
 use super::problem::{Code, Problem};
 use super::trading_day;
+use super::wallet::position::catch_up;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
@@ -216,6 +217,27 @@ impl Trader {
         }
     }
 
+    /// Fails if this key's requests travel over the node's own session, and no operator has trusted that session.
+    /// The engine would reject them as if the key or its account were at fault.
+    pub(crate) async fn require_trusted_node(self, app: &App) -> Result<(), Problem> {
+        let Some(own) = app.keys.trusted.as_ref().filter(|_| self.session.is_key()) else { return Ok(()) };
+        let is_trusted = || app.state().directory.trusted.get(&own.session.id) == Some(&own.hash());
+        if is_trusted() {
+            return Ok(());
+        }
+        // An operator may have trusted the session a moment ago.
+        Box::pin(catch_up(app, self)).await?;
+        if is_trusted() {
+            return Ok(());
+        }
+        let detail = format!(
+            "this web node may not act for API keys, so nothing was done. Your key and account are not at fault: the exchange's \
+             operators must run `lockstep trust {}`",
+            own.session.comp_id
+        );
+        Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail))
+    }
+
     /// Fails unless the key has these scopes.
     pub(crate) fn require(self, needed: Scopes) -> Result<(), Problem> {
         if self.scopes.includes(needed) {
@@ -297,6 +319,9 @@ impl FromRequestParts<RouteState> for Trader {
         let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
         let trader = Self::authenticate(&state.app, token)?;
         state.permission.check(trader)?;
+        if parts.method != Method::GET {
+            trader.require_trusted_node(&state.app).await?;
+        }
         Ok(Self { first_attempt: trading_day::of_first_attempt(&parts.headers)?, ..trader })
     }
 }

@@ -588,6 +588,7 @@ async fn execute_request(app: Arc<App>, trader: Trader, fields: Fields) -> Answe
         return Err(Problem::not_current(&app.progress, now, "nothing was done; try again later"));
     }
     let (name, mut request) = read_request(fields)?;
+    trader.require_trusted_node(app).await?;
     let boxed: Pin<Box<dyn Future<Output = Answered> + Send>> = match name {
         "place" => return place(app, trader, None, request).await,
         "change" => {

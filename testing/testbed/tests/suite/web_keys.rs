@@ -133,6 +133,7 @@ fn a_key_of_the_log_works_at_every_web_node_within_its_scopes_until_it_is_revoke
     let customer = clients(&cluster, &token);
     let too_early = customer[0].request("POST", "/v1/order", None, &buy("10.00", "1").to_string());
     assert_eq!(code(&too_early), (403, "notPermitted"), "the node's session is not trusted yet");
+    assert!(too_early.text("detail").contains("`lockstep trust NODE1`"), "{too_early:?}");
     ["NODE1", "NODE2"].into_iter().for_each(|session| operate(&cluster, &["trust", session]));
     trade_at_both(&customer);
 

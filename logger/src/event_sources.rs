@@ -58,6 +58,11 @@ impl EventSources {
         }
     }
 
+    /// Whether `engine` is the hot engine.
+    pub(crate) fn is_hot(&self, engine: NodeId) -> bool {
+        self.hot.is_some_and(|hot| hot.engine == engine)
+    }
+
     /// Sets whether retransmit requests also go to engines that are not hot. Returns whether the setting
     /// changed.
     ///

@@ -39,6 +39,7 @@
 
 #![forbid(unsafe_code)]
 
+mod coverage;
 mod damage;
 mod dump;
 mod event_journal;

@@ -18,7 +18,7 @@ use crate::promise_store::{DurableState, IncarnationEnd, PromiseStore, Unsynced}
 use crate::repair::RepairServer;
 use crate::rival::RivalLeader;
 use anyhow::Context;
-use archive::{CatchUp, EventSource};
+use archive::{CatchUp, EventSource, JournalState, LoggerState};
 use bus::{EventReader, Subscription, Transport, Waker};
 use cluster::acceptor::{PrepareOutcome, SessionStart};
 use cluster::planted::{Fault, planted};
@@ -36,6 +36,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
+use wire::command::AdoptedHistory;
 use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Outbound, Position, Seq, Term};
 
 /// For how many heartbeat intervals a starting logger listens for another process with its node id. Several
@@ -176,6 +177,10 @@ pub struct LoggerNode<T: Transport, L, V> {
     promises_from: Nanos,
     duplicate: Option<DuplicateProcess>,
     rival: RivalLeader,
+    /// See [`LoggerState`] for these three fields, which the logger only passes on to followers.
+    grant: Option<Grant>,
+    fence: Epoch,
+    executed: Position,
 }
 
 /// Another process that is running with this logger's node id.
@@ -281,6 +286,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             promises_from: Nanos(0),
             duplicate: None,
             rival: RivalLeader::default(),
+            grant: None,
+            fence: Epoch(0),
+            executed: Position::GENESIS,
         })
     }
 
@@ -298,6 +306,21 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// epoch's log. `None` before that, or if it keeps no event journal.
     pub fn event_epoch(&self) -> Option<Epoch> {
         self.events.as_ref()?.verified_epoch()
+    }
+
+    /// The state from which followers decide whether this logger speaks for the cluster.
+    pub fn state_for_followers(&mut self, now: Nanos) -> LoggerState {
+        let (interval, executed) = (self.settings.heartbeat_interval, self.executed);
+        let journal = self.events.as_mut().map(|events| events.state(now, interval, executed));
+        LoggerState {
+            voter: Voter { node: self.settings.node, incarnation: self.state.incarnation },
+            promised: self.frames.promise().epoch,
+            grant: self.grant.clone(),
+            fence: self.fence,
+            last: self.frames.last(),
+            executed,
+            journal: journal.unwrap_or(JournalState::Absent),
+        }
     }
 
     /// The content of the promise store.
@@ -417,7 +440,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 Message::Prepare { epoch, nonce } => self.handle_prepare(from, epoch, nonce)?,
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
-                Message::Granted(grant) => self.handle_granted(&grant)?,
+                Message::Granted(grant) => self.handle_granted(grant)?,
+                Message::Heartbeat(heartbeat) => self.handle_engine_heartbeat(now, from, heartbeat.position),
                 other => self.events.iter_mut().for_each(|events| events.handle_message(&other)),
             }
         }
@@ -499,13 +523,25 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     ///
     /// The grant is ignored until the epoch is recorded as started. Before that, candidates still ask the
     /// previous epoch's voters, which may include this incarnation.
-    fn handle_granted(&mut self, grant: &Grant) -> anyhow::Result<()> {
+    fn handle_granted(&mut self, grant: Grant) -> anyhow::Result<()> {
         let voting = grant.loggers.incarnation_of(self.settings.node);
         let voting = voting.filter(|_| grant.started && !planted(Fault::KeepReplacedIncarnation));
         if voting.is_some_and(|voting| voting > self.state.incarnation) {
             self.end_incarnation(IncarnationEnd::Replaced)?;
         }
+        if grant.adopted == AdoptedHistory::MayLack {
+            self.fence = self.fence.max(grant.epoch);
+        }
+        if self.grant.as_ref().is_none_or(|known| (known.epoch, known.started) < (grant.epoch, grant.started))
+        {
+            self.grant = Some(grant);
+        }
         Ok(())
+    }
+
+    fn handle_engine_heartbeat(&mut self, now: Nanos, engine: NodeId, executed: Position) {
+        self.executed = std::cmp::max_by_key(self.executed, executed, |it| (it.epoch, it.seq));
+        self.events.iter_mut().for_each(|events| events.handle_engine_heartbeat(now, engine, executed));
     }
 
     /// Gives up the current incarnation (voting identity), so that the logger stops promising and

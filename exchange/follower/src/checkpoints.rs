@@ -5,14 +5,12 @@
 //! a diverged history or in another state version is logged and skipped. Without a usable one, the node
 //! replays all events.
 
-use crate::Received;
-use crate::follower::{EventPosition, split_first};
-use archive::{
-    CheckpointInfo, ClientError, HistoryClient, decode_checkpoint, encode_checkpoint, write_whole,
-};
+use crate::{EventPosition, Received, check_history};
+use anyhow::Context;
+use archive::{CheckpointInfo, HistoryClient, decode_checkpoint, encode_checkpoint, write_whole};
 use cluster::Role;
 use node::process::lower_priority;
-use node::{Shutdown, Started, health};
+use node::{Started, health};
 use persist::Reader;
 use seal::Peer;
 use std::io;
@@ -29,14 +27,10 @@ const KEPT: usize = 2;
 const NICE: i32 = 15;
 const SUFFIX: &str = ".checkpoint";
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// The delay before retrying when no logger could be reached or could confirm a checkpoint.
+/// The delay before retrying when no logger could be reached.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How often a stopping node checks whether a checkpoint in progress has reached the disk.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// A checkpoint is used only if a logger has its last event. A logger that has fewer events may just be
-/// lagging, so ask all loggers this many times before concluding that the checkpoint comes from a diverged
-/// history.
-const ROUNDS_BEHIND: u32 = 50;
 /// A due checkpoint normally waits until no events are arriving. If that never happens, it is written anyway
 /// after this many checkpoint intervals.
 const LATEST: u64 = 2;
@@ -49,7 +43,7 @@ pub struct Checkpoints {
     role: Role,
     version: u32,
     loggers: Vec<Peer>,
-    shutdown: Shutdown,
+    started: Started,
     every: Nanos,
     written_at: Nanos,
     /// The last event included in the most recent checkpoint.
@@ -70,14 +64,14 @@ impl Checkpoints {
     /// role's state changes.
     #[must_use]
     pub fn of(started: &Started, version: u32) -> Self {
-        let Started { description: configuration, node, clock, shutdown, .. } = started;
+        let Started { description: configuration, node, clock, .. } = started;
         Self {
             directory: configuration.data_of(node).join("checkpoints"),
             cluster: configuration.cluster_id(),
             role: node.role,
             version,
             loggers: configuration.loggers(),
-            shutdown: shutdown.clone(),
+            started: started.clone(),
             every: configuration.snapshot.followers,
             written_at: clock.now(),
             written: Outbound(0),
@@ -106,7 +100,7 @@ impl Checkpoints {
                     tracing::warn!(%event, file = %path.display(), "a checkpoint is skipped: {error:#}");
                 }
             }
-            if self.shutdown.requested() {
+            if self.started.shutdown.requested() {
                 return EventPosition::default();
             }
         }
@@ -138,7 +132,7 @@ impl Checkpoints {
             self.version
         );
         let position = EventPosition { outbound: info.event, cause: info.cause };
-        self.check_history(position)?;
+        check_history(&self.started, position).with_context(|| format!("it includes {position}"))?;
         let mut from = Reader::new(&state);
         restore(&mut from)?;
         self.written = info.event;
@@ -162,7 +156,7 @@ impl Checkpoints {
     fn kept_by_loggers(&self) -> Vec<Vec<u8>> {
         let mut found: Vec<Vec<u8>> = Vec::new();
         let mut is_answered = false;
-        while !is_answered && !self.shutdown.requested() {
+        while !is_answered && !self.started.shutdown.requested() {
             for logger in &self.loggers {
                 let mut client = match HistoryClient::connect(*logger, CONNECT_TIMEOUT) {
                     Ok(client) => client,
@@ -183,44 +177,6 @@ impl Checkpoints {
             }
         }
         found
-    }
-
-    /// Verifies that a checkpoint belongs to the current history: a logger must have the event at `position`,
-    /// produced by the same command in the log.
-    fn check_history(&self, position: EventPosition) -> anyhow::Result<()> {
-        let mut rounds = 0_u32;
-        while !self.shutdown.requested() {
-            let (mut behind, mut without) = (0, 0);
-            for logger in &self.loggers {
-                match event_at(*logger, position.outbound) {
-                    Ok(Some(found)) if found == position => return Ok(()),
-                    Ok(Some(found)) => anyhow::bail!(
-                        "it is of another history: it includes {position}, and the exchange has one of frame {}",
-                        found.cause
-                    ),
-                    Ok(None) => {}
-                    Err(ClientError::EventsEnd { .. }) => behind += 1,
-                    Err(ClientError::EventsBegin { .. }) => without += 1,
-                    Err(error) => tracing::debug!(%error, "this logger cannot confirm a checkpoint"),
-                }
-            }
-            anyhow::ensure!(
-                without < self.loggers.len(),
-                "no logger has event {} any more, so its history cannot be compared",
-                position.outbound
-            );
-            anyhow::ensure!(
-                behind == 0 || rounds < ROUNDS_BEHIND,
-                "it includes event {}, and the loggers have fewer",
-                position.outbound
-            );
-            rounds += 1;
-            if rounds == ROUNDS_BEHIND {
-                tracing::warn!("no logger can confirm the checkpoint at the moment; trying again");
-            }
-            std::thread::park_timeout(RETRY_PAUSE);
-        }
-        anyhow::bail!("stopped before a logger has confirmed it")
     }
 
     /// Whether to write a checkpoint now. One is due at the first idle moment after the interval, or after
@@ -346,12 +302,4 @@ fn sync(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         file => file?.sync_data(),
     }
-}
-
-/// Fetches event `number` from a logger and returns its position, or `None` if the event arrived corrupt.
-fn event_at(logger: Peer, number: Outbound) -> Result<Option<EventPosition>, ClientError> {
-    let from = Outbound(number.0.max(1));
-    let mut events = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(from)?;
-    let piece = events.next_piece()?;
-    Ok(split_first(piece).ok().map(|(event, _)| EventPosition::of(&event)))
 }

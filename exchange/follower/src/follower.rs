@@ -1,6 +1,8 @@
 //! Reads committed events from the loggers' journals and applies them to a view.
 
-use archive::{ClientError, EventStream, HistoryClient};
+use crate::surveyor::Surveyor;
+use archive::{ClientError, Contradiction, EventStream, Evidence, HistoryClient};
+use node::Configuration;
 use seal::Peer;
 use serde::{Deserialize, Serialize};
 use std::error::Error;
@@ -8,7 +10,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 use wire::event::compact::CompactTransfers;
-use wire::{Event, FrameError, MAX_MESSAGE_LEN, Outbound, Position, prelude};
+use wire::{Epoch, Event, FrameError, MAX_MESSAGE_LEN, Outbound, Position, prelude};
 
 /// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
@@ -57,14 +59,15 @@ pub enum Received {
 pub enum FollowError<E: Error + 'static> {
     /// The exchange's history has diverged from the events that this follower applied.
     #[error(
-        "the exchange does not know {known}, up to which this follower has applied all events: {logger} has another event of \
-         that number (of frame {found}). Committed frames were given up after a power cut (`lockstep recover`), or the log is \
+        "the exchange does not know {known}, up to which this follower has applied all events: {logger} has frame {found} in \
+         its place. Committed frames were given up by `lockstep recover` or a restore, or the log is \
          another cluster's: set this follower's data aside and start it again, so that it starts from the beginning"
     )]
     Lost {
         /// The last applied event.
         known: EventPosition,
-        /// The originating command of the logger's event with the same number.
+        /// The originating command of the logger's event with the same number. If the logger has fewer events,
+        /// the command with which its history ends.
         found: wire::Position,
         /// The logger that sent the conflicting event.
         logger: SocketAddr,
@@ -101,6 +104,13 @@ pub struct Follower {
     /// Whether this connection's history is known to match ours. Each connection starts by re-reading the
     /// last applied event and comparing its position.
     is_verified: bool,
+    surveyor: Surveyor,
+    /// The epoch in which the survey admitted the connected logger.
+    admitted_in: Epoch,
+    /// The value of `admitted_in` for the last connection that was verified.
+    verified_in: Epoch,
+    /// Whether a logger has had fewer events than this follower since a connection was last verified.
+    has_met_shorter_journal: bool,
     /// The number of consecutive failed connection attempts.
     failures: u32,
     /// How many loggers, in the current pass over all of them, have said that they already deleted the next
@@ -110,7 +120,9 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Creates a follower that resumes after `position`.
+    /// Creates a follower that resumes after `position`. It reads none of `loggers` that is behind another one,
+    /// but needs no majority, so it can read what is left of a cluster. If it reaches only a logger that an
+    /// operator has given up, it reads that one's history; [`Follower::of_cluster`] does not.
     ///
     /// # Panics
     /// If `loggers` is empty.
@@ -118,6 +130,10 @@ impl Follower {
     pub fn new(loggers: Vec<Peer>, position: EventPosition) -> Self {
         assert!(!loggers.is_empty(), "a cluster has loggers");
         Self {
+            surveyor: Surveyor::new(&loggers, Evidence::NoLaterEpoch),
+            admitted_in: Epoch(0),
+            verified_in: Epoch(0),
+            has_met_shorter_journal: false,
             loggers,
             next_logger: 0,
             position,
@@ -129,10 +145,25 @@ impl Follower {
         }
     }
 
+    /// Creates a follower that resumes after `position`, and reads only while a majority of the voting loggers
+    /// answers.
+    #[must_use]
+    pub fn of_cluster(configuration: &Configuration, position: EventPosition) -> Self {
+        let mut follower = Self::new(configuration.event_peers(), position);
+        follower.require_majority(configuration);
+        follower
+    }
+
+    /// Makes the follower ask all loggers of the cluster, and not only those that it reads.
+    pub(crate) fn require_majority(&mut self, configuration: &Configuration) {
+        let loggers = [configuration.loggers(), self.loggers.clone()].concat();
+        (self.surveyor, self.events) = (Surveyor::new(&loggers, Evidence::Majority), None);
+    }
+
     /// Creates the follower for a cluster node. The node id selects the first logger, which spreads the load.
     #[must_use]
     pub fn of_node(started: &node::Started, position: EventPosition) -> Self {
-        Self::new(started.description.event_peers(), position).beginning_with(started.node.id.0.into())
+        Self::of_cluster(&started.description, position).beginning_with(started.node.id.0.into())
     }
 
     /// Selects the logger to try first, so that followers do not all use the same one.
@@ -162,6 +193,28 @@ impl Follower {
         self.end.is_reached()
     }
 
+    /// Whether the follower has more events than the cluster, and no logger can prove yet that they were
+    /// given up. With such proof, [`Follower::receive`] returns [`FollowError::Lost`].
+    #[must_use]
+    pub fn is_ahead(&self) -> bool {
+        self.surveyor.is_ahead()
+    }
+
+    /// Whether the last logger that the follower connected to has its last event.
+    #[must_use]
+    pub fn is_verified(&self) -> bool {
+        self.is_verified
+    }
+
+    /// Whether the follower has more events than a logger, and the loggers' release cannot tell why.
+    pub(crate) fn is_beyond_earlier_release(&self) -> bool {
+        self.has_met_shorter_journal && self.surveyor.abstains()
+    }
+
+    pub(crate) fn surveyor(&self) -> &Surveyor {
+        &self.surveyor
+    }
+
     /// Switches to the next logger. Call this when the current one lags behind the others.
     pub fn change_logger(&mut self) {
         if let Some(events) = &self.events {
@@ -176,15 +229,35 @@ impl Follower {
     /// # Errors
     /// Every error is fatal. Transient failures are not errors, and are retried by the next call.
     pub fn receive<V: View>(&mut self, view: &mut V) -> Result<Received, FollowError<V::Error>> {
+        // Report the previous call's progress only now, when the caller has applied any events that it buffered.
+        self.surveyor.handle_applied(self.position, self.verified_in);
         if self.events.is_none() {
             self.connect()?;
         }
-        let Self { events: Some(events), position, is_verified, .. } = self else {
+        if (self.events.is_none() || !self.is_verified)
+            && let Some(Contradiction { logger, found }) = self.surveyor.contradiction()
+        {
+            return Err(FollowError::Lost { known: self.position, found, logger });
+        }
+        let received = self.receive_piece(view)?;
+        if self.events.is_some() && self.is_verified {
+            (self.verified_in, self.has_met_shorter_journal) = (self.admitted_in, false);
+        }
+        self.has_met_shorter_journal |= received == Received::Quiet && !self.is_verified;
+        Ok(received)
+    }
+
+    fn receive_piece<V: View>(&mut self, view: &mut V) -> Result<Received, FollowError<V::Error>> {
+        let Self { events: Some(events), position, is_verified, surveyor, .. } = self else {
             return Ok(Received::Nobody);
         };
         let logger = events.peer();
         let mut rest = match events.next_piece() {
-            Ok(piece) => piece,
+            Ok(piece) if surveyor.keeps_source() => piece,
+            Ok(_) => {
+                self.change_logger();
+                return Ok(Received::Nobody);
+            }
             Err(error) => {
                 tracing::info!(%error, at = %position.outbound, "looking for another logger to follow");
                 self.disconnect();
@@ -209,7 +282,7 @@ impl Follower {
                 }
             };
             let found = EventPosition::of(&event);
-            if !*is_verified && position.outbound.0 > 0 {
+            if !*is_verified {
                 let lost = FollowError::Lost { known: *position, found: found.cause, logger };
                 let remaining = position.remaining_parts_of(&event).ok_or(lost)?;
                 event.try_for_each_part(|part| {
@@ -245,19 +318,18 @@ impl Follower {
     /// Tries to connect to the next logger, and backs off once all loggers have failed.
     fn connect<E: Error>(&mut self) -> Result<(), FollowError<E>> {
         let logger = self.loggers[self.next_logger];
-        let from = Outbound(self.position.outbound.0.max(1));
-        let error = match HistoryClient::connect(logger, CONNECT_TIMEOUT)
-            .and_then(|client| client.follow_events(from))
-        {
+        let error = match self.open(logger) {
             Ok(events) => {
                 tracing::info!(%logger, behind = %self.position.outbound, "following the events");
                 self.events = Some(events);
-                (self.is_verified, self.failures, self.gone) = (false, 0, (0, Outbound(u64::MAX)));
+                self.is_verified = self.position.outbound.0 == 0;
+                (self.failures, self.gone) = (0, (0, Outbound(u64::MAX)));
                 return Ok(());
             }
             Err(error) => error,
         };
-        if let ClientError::EventsBegin { first, .. } = error {
+        self.has_met_shorter_journal |= matches!(error, ConnectError::Client(ClientError::EventsEnd { .. }));
+        if let ConnectError::Client(ClientError::EventsBegin { first, .. }) = error {
             self.gone = (self.gone.0 + 1, self.gone.1.min(first));
             if self.gone.0 == self.loggers.len() {
                 return Err(FollowError::Gone { next: self.position.outbound.next(), first: self.gone.1 });
@@ -277,11 +349,37 @@ impl Follower {
         Ok(())
     }
 
+    /// Requests a logger's events from the last applied one on, if the survey admits that logger.
+    fn open(&mut self, logger: Peer) -> Result<EventStream, ConnectError> {
+        let admitted = self.surveyor.admit(logger.address);
+        self.admitted_in = admitted.map_err(|objection| ConnectError::NotAdmitted(logger, objection))?;
+        let client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
+        self.surveyor.set_source(Some((logger.address, self.admitted_in, client.hangup()?)));
+        Ok(client.follow_events(Outbound(self.position.outbound.0.max(1)))?)
+    }
+
     fn disconnect(&mut self) {
+        self.surveyor.set_source(None);
         self.events = None;
         self.end = JournalEnd::default();
         self.next_logger = (self.next_logger + 1) % self.loggers.len();
     }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        // The survey holds a copy of the connection, and a node's `Progress` may keep the survey alive.
+        self.surveyor.set_source(None);
+    }
+}
+
+/// Why a follower has not connected to a logger.
+#[derive(Debug, thiserror::Error)]
+enum ConnectError {
+    #[error("{0} is not read: {1}")]
+    NotAdmitted(Peer, archive::Objection),
+    #[error(transparent)]
+    Client(#[from] ClientError),
 }
 
 fn apply<V: View>(
@@ -330,7 +428,7 @@ impl JournalEnd {
 }
 
 /// Validates the first event in `bytes`, and returns it with the remaining bytes.
-pub(crate) fn split_first(bytes: &[u8]) -> Result<(Event<'_>, &[u8]), FrameError> {
+fn split_first(bytes: &[u8]) -> Result<(Event<'_>, &[u8]), FrameError> {
     let length = usize::from(prelude::peek(bytes)?.length);
     let cut = FrameError::Truncated { have: bytes.len(), need: length };
     let (event, _) = bytes.split_at_checked(length).ok_or(cut)?;

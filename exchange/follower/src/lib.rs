@@ -8,6 +8,9 @@
 //! - A follower reads the loggers' event journals over TCP. They hold only committed events.
 //! - The exchange does not track its followers, and never waits for one.
 //! - A position identifies both an event and its originating command, so a diverged history is detected.
+//! - One logger does not speak for the cluster. A follower asks all of them for their state, reads none that
+//!   is behind the latest epoch, and is current only as far as a majority of the voters confirms
+//!   ([`archive::Survey`]).
 //!
 //! ```no_run
 //! use follower::{EventPosition, Follower, Received, View};
@@ -29,7 +32,7 @@
 //! # fn main() -> Result<(), follower::FollowError<std::convert::Infallible>> {
 //! let configuration = node::Configuration::load("cluster.toml".as_ref()).expect("the cluster's configuration");
 //! let mut count = Count::default();
-//! let mut follower = Follower::new(configuration.event_peers(), EventPosition::default());
+//! let mut follower = Follower::of_cluster(&configuration, EventPosition::default());
 //! while follower.receive(&mut count)? != Received::Quiet {}
 //! println!("{} events so far", count.0);
 //! # Ok(()) }
@@ -57,14 +60,17 @@
 mod checkpoints;
 mod definitions;
 mod follower;
+mod history_check;
 mod node;
 mod progress;
 mod scrubbing;
+mod surveyor;
 
 pub use crate::node::{FollowerNode, StatusThread, follow, run};
 pub use checkpoints::Checkpoints;
 pub use definitions::read_definitions;
 pub use follower::{EventPosition, FollowError, Follower, Received, View};
+pub use history_check::{NotInHistory, check_history};
 pub use progress::{MAX_STALENESS, Progress};
 pub use scrubbing::{replay, start_scrubber};
 

@@ -1,11 +1,13 @@
 //! Runs a follower as a node of the cluster, and publishes its status.
 
-use crate::{Follower, Progress, Received, View};
+use crate::history_check::AheadReport;
+use crate::{FollowError, Follower, Progress, Received, View};
 use anyhow::Context;
 use cluster::Role;
 use cluster::status::{Detail, Traffic};
 use node::status::StatusReport;
 use node::{Duty, Shutdown, Started, StatusPublisher, StatusSubscription, StreamPosition, ThreadConfig};
+use std::error::Error;
 use std::os::fd::RawFd;
 use std::thread::JoinHandle;
 use wire::Nanos;
@@ -54,6 +56,8 @@ pub fn follow<S: FollowerNode>(
     progress: &Progress,
     status: StatusThread,
 ) -> anyhow::Result<()> {
+    follower.require_majority(&started.description);
+    progress.set_surveyor(follower.surveyor().clone());
     let followed = run_until_shutdown(started, follower, node, progress, &status);
     followed.and(status.stop())
 }
@@ -66,8 +70,10 @@ fn run_until_shutdown<S: FollowerNode>(
     status: &StatusThread,
 ) -> anyhow::Result<()> {
     let (mut current, mut changed_at) = (false, clock.now());
+    let mut ahead = AheadReport::default();
     while !shutdown.requested() && !status.has_ended() {
-        let received = follower.receive(node)?;
+        let received = follower.receive(node).map_err(explain)?;
+        ahead.update(follower);
         node.apply_gathered()?;
         let now = clock.now();
         let events = if let Received::Events(events) = received { events } else { 0 };
@@ -87,6 +93,18 @@ fn run_until_shutdown<S: FollowerNode>(
     }
     tracing::info!(at = %follower.position(), "stopped");
     Ok(())
+}
+
+/// A node needs no operator after its history was given up, unlike a program with a state of its own: the next
+/// start skips the checkpoints of that history. The error keeps its type for callers that match on it.
+fn explain<E: Error + Send + Sync + 'static>(error: FollowError<E>) -> anyhow::Error {
+    match error {
+        FollowError::Lost { .. } => anyhow::Error::from(error).context(
+            "the exchange has given up events that this node had applied. The node ends, and when it is started again, it \
+             rebuilds its state by itself or names the files that must be set aside",
+        ),
+        other => other.into(),
+    }
 }
 
 fn log_change(current: bool, follower: &Follower, progress: &Progress) {

@@ -1,12 +1,15 @@
 //! Tracks a follower's progress, and bounds how stale its state is.
 //!
-//! A follower's state counts as up to date only if both of these hold, by this process's clock:
+//! A follower's state counts as up to date only if all of these hold, by this process's clock:
 //!
+//! - A majority of the voting loggers has recently confirmed it ([`archive::Survey`]). Loggers of release 0.5.0
+//!   and earlier cannot do that, so the other two conditions are all that holds beside them.
 //! - The follower has recently read to the end of the event journal of the logger that it follows.
 //! - No event that any logger has reported has stayed unapplied for too long. This condition catches a
 //!   follower whose own logger lags.
 
 use crate::EventPosition;
+use crate::surveyor::Surveyor;
 use cluster::Status;
 use cluster::status::Detail;
 use std::collections::{BTreeMap, VecDeque};
@@ -49,6 +52,8 @@ struct State {
     /// its first report.
     missing: VecDeque<(Outbound, Nanos)>,
     speed: Speed,
+    /// The survey of the follower, once that runs.
+    surveyor: Option<Surveyor>,
 }
 
 /// Events per second, measured over the last full interval.
@@ -107,6 +112,10 @@ impl Progress {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn set_surveyor(&self, surveyor: Surveyor) {
+        self.lock().surveyor = Some(surveyor);
+    }
+
     /// Records a logger's status report. Reports from other roles are ignored.
     pub fn handle_status(&self, now: Nanos, status: &Status) {
         let Detail::Logger { events, .. } = status.detail else { return };
@@ -163,7 +172,9 @@ impl Progress {
     /// An upper bound on the state's staleness, or `None` if it is unknown, for example just after startup.
     #[must_use]
     pub fn staleness(&self, now: Nanos) -> Option<Nanos> {
-        self.lock().staleness(now)
+        let state = self.lock();
+        let confirmed = state.surveyor.as_ref().map_or(Some(Nanos(0)), Surveyor::staleness)?;
+        Some(state.staleness(now)?.max(confirmed))
     }
 
     /// Whether the state is no older than [`MAX_STALENESS`].

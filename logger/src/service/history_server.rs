@@ -2,7 +2,7 @@
 //! may be archived.
 
 use anyhow::Context;
-use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotInfo, SnapshotStore};
+use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotInfo, SnapshotStore, StateSource};
 use node::configuration::{Configuration, Retain};
 use node::{NodeEntry, Shutdown};
 use std::path::Path;
@@ -37,6 +37,7 @@ pub(super) fn open(
     configuration: &Configuration,
     node: &NodeEntry,
     event_epoch: JournalEpoch,
+    state: StateSource,
     events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     damage: archive::DamageReports,
 ) -> anyhow::Result<(HistoryServer, ArchiveLimits)> {
@@ -62,6 +63,7 @@ pub(super) fn open(
         log: log.clone(),
         events: configuration.keeps_events(node).then(|| data.join("events")),
         events_epoch: event_epoch,
+        state,
         events_landmarks,
         store,
         keep,

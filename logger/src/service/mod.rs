@@ -10,6 +10,7 @@ mod history_server;
 mod loss_watch;
 mod open;
 mod page_cache;
+mod published_state;
 mod scrubber;
 
 use self::archive_mover::ArchiveMover;
@@ -17,6 +18,7 @@ use self::copies::RepairSources;
 use self::disk_threads::{DiskTasks, Freshness, MaintainedJournal, SyncMetrics, SyncSchedule};
 use self::loss_watch::{LossWatch, WatchedState};
 use self::open::{LoggerOnDisk, Syncers};
+use self::published_state::StatePublisher;
 use self::scrubber::{ScrubbedJournal, Scrubber};
 use archive::{DamageReports, JournalEpoch};
 use journal::Stream;
@@ -44,11 +46,12 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     // Start the history server before opening the journals, so that loggers that start together can fetch
     // from each other.
     let (event_epoch, damage) = (JournalEpoch::default(), DamageReports::default());
-    let landmarks = Arc::new(OnceLock::new());
+    let (landmarks, published_state) = (Arc::new(OnceLock::new()), StatePublisher::default());
     let (service, limits) = history_server::open(
         configuration,
         entry,
         event_epoch.clone(),
+        published_state.reader(*clock),
         Arc::clone(&landmarks),
         damage.clone(),
     )?;
@@ -126,6 +129,7 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
         next_event: None,
         duplicate: None,
         event_epoch,
+        published_state,
         damage,
         loss_watch,
         watched: WatchedState::INITIAL,
@@ -198,6 +202,7 @@ struct LoggerService {
     duplicate: Option<SocketAddr>,
     /// The epoch to which the stored events belong, for the history server.
     event_epoch: JournalEpoch,
+    published_state: StatePublisher,
     /// Forwards reports of corrupt records to the scrubber.
     damage: DamageReports,
     loss_watch: LossWatch,
@@ -233,7 +238,11 @@ impl Duty for LoggerService {
         let work = self.node.do_work(now)?;
         self.wake_disk_threads();
         self.last_work = work;
-        self.event_epoch.set(self.node.event_epoch());
+        let event_epoch = self.node.event_epoch();
+        self.event_epoch.set(event_epoch);
+        if self.published_state.is_due(now, event_epoch) {
+            self.published_state.publish(now, event_epoch, self.node.state_for_followers(now));
+        }
         if let Some((stream, number)) = self.node.take_damaged() {
             self.damage.report(stream, number);
         }
@@ -256,7 +265,7 @@ impl Duty for LoggerService {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        self.node.next_deadline()
+        self.node.next_deadline().into_iter().chain([self.published_state.next_deadline()]).min()
     }
 
     fn descriptors(&self, out: &mut Vec<RawFd>) {

@@ -64,6 +64,7 @@ impl Other {
         }
         let events = Some(log.with_file_name("events"));
         let settings = HistoryServerSettings {
+            state: Box::new(|| None),
             damage: Default::default(),
             cluster: cluster(),
             key: None,

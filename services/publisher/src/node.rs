@@ -197,7 +197,8 @@ impl PublisherNode {
         match (self.state, received) {
             (PublishState::Live, _) | (_, Received::Nobody) => return,
             (PublishState::Starting, Received::Events(_)) => {
-                let last = self.loggers.iter().filter_map(|logger| last_event(*logger)).max();
+                let last =
+                    ::archive::without_outdated(&self.loggers).into_iter().filter_map(last_event).max();
                 self.state = last.map_or(PublishState::Starting, PublishState::CatchingUp);
                 return;
             }

@@ -2,7 +2,7 @@
 //! replication lag in its status.
 
 use crate::lag::{Lag, LagMonitor};
-use crate::loggers::{Batch, CommitPosition, LocalLoggers};
+use crate::loggers::{Batch, CommitPosition, LocalLoggers, is_later, set_problem};
 use crate::protocol::{
     BatchHeader, Hello, HelloReply, MAX_BATCH_LEN, PEER_TIMEOUT, Stream, VERSION, receive_message,
     send_message,
@@ -59,7 +59,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
 /// Sends the committed frames and events to the secondary site until shutdown is requested.
 ///
 /// # Errors
-/// The certificates cannot be used, or the secondary's copy does not match this site's log.
+/// The certificates cannot be used.
 pub fn send_streams(started: &Started, destination: &Destination) -> anyhow::Result<()> {
     let Started { description: configuration, node, clock, shutdown, .. } = started;
     let loggers = configuration.loggers();
@@ -137,7 +137,17 @@ async fn send_stream(
         monitor.disconnected();
         match ended {
             Ok(never) => return Ok(never),
-            Err(ConnectionEnd::LocalFailure(error)) => return Err(error),
+            Err(ConnectionEnd::LocalFailure(error)) => {
+                let problem = format!(
+                    "the other site's copy cannot be continued: stop `lockstep relay keep` there, set its whole --data directory \
+                     aside, and start it again. As to its {stream}, {error:#}"
+                );
+                if problem != logged {
+                    tracing::error!("{problem}");
+                    logged.clone_from(&problem);
+                }
+                set_problem(stream, Some(problem));
+            }
             Err(ConnectionEnd::RemoteFailure(error)) => {
                 // Log only when the reason changes, to avoid a warning for every retry.
                 let reason = format!("{error:#}");
@@ -153,7 +163,7 @@ async fn send_stream(
 
 /// Why a connection has ended.
 enum ConnectionEnd {
-    /// The secondary's copy cannot be continued from this site's history, so retrying is pointless.
+    /// The secondary's copy cannot be continued from this site's history until an operator replaces it.
     LocalFailure(anyhow::Error),
     /// The connection or the receiving site failed.
     RemoteFailure(anyhow::Error),
@@ -189,7 +199,7 @@ async fn run_connection(
     let (batches, next) = channel(QUEUED_BATCHES);
     let reading = {
         let loggers = Arc::clone(loggers);
-        tokio::task::spawn_blocking(move || loggers.read(stream, held, &batches))
+        tokio::task::spawn_blocking(node::health::inherit(move || loggers.read(stream, held, &batches)))
     };
     tokio::select! {
         sent = send(to, next, monitor, target.clock) => sent.map_err(ConnectionEnd::RemoteFailure)?,
@@ -255,7 +265,7 @@ impl Duty for RelayNode {
         let Self { control, loggers, epoch, .. } = self;
         let work = control.poll(now, &mut |_, message| {
             if let Message::Leader(leading) = message
-                && leading.committed.seq > epoch.seq
+                && is_later(leading.committed, *epoch)
             {
                 *epoch = leading.committed;
                 loggers.committed.update(leading.committed);

@@ -124,8 +124,8 @@ impl StoreProgress {
 /// histories have diverged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the reports include {written}, and the exchange has another event of that number (of frame {found}): committed frames were \
-     given up after a power cut (`lockstep recover`). Remove every file whose name is {from:020} from the reports, or move it aside, \
+    "the reports include {written}, and the exchange has frame {found} in its place: committed frames were \
+     given up by `lockstep recover` or a restore. Remove every file whose name is {from:020} from the reports, or move it aside, \
      and start the reporter again: it writes them again, and says so if earlier ones must be removed too",
     from = from.0
 )]
@@ -134,7 +134,7 @@ pub struct OtherHistory {
     pub from: Outbound,
     /// The last event that the store covers.
     pub written: EventPosition,
-    /// The originating command of the cluster's event that has the same number as `written`.
+    /// The originating command of the cluster's event that has the same number as `written`, or else of its last event.
     pub found: Position,
 }
 

@@ -4,14 +4,16 @@ use crate::checkpoint::VERSION;
 use crate::days::{TradingDay, TradingDays};
 use crate::directory::{Directory, remove_days_before};
 use crate::end_of_day;
-use crate::parts::{File, StoreProgress, Task};
+use crate::parts::{File, OtherHistory, StoreProgress, Task};
 use crate::repair::Scrubber;
 use crate::reporter::{ReportError, Reporter, Settings};
 use crate::retry::Retry;
 use crate::store::{PROBLEM, Store, StoreError};
 use anyhow::Context;
 use engine_state::{PointInTimeReplay, limits_of};
-use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
+use follower::{
+    Checkpoints, EventPosition, Follower, FollowerNode, NotInHistory, Progress, Received, StatusThread, View,
+};
 use node::configuration::{Archive, Destination};
 use node::disk::archived_reports;
 use node::metrics::{Counter, Metrics};
@@ -84,6 +86,11 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         }
         Err(error) => return Err(error),
     };
+    // Replaying would reveal the reports of another history only once the log has grown as long as they are.
+    let StoreProgress { from, upto: written, .. } = node.reporter.parts.written;
+    if let Err(NotInHistory::Other(found)) = follower::check_history(started, written) {
+        return Err(OtherHistory { from, written, found }.into());
+    }
     // Restore a checkpoint if there is one. Without it, even events that are already in the reports must be
     // replayed, to rebuild the open orders and the trades that can still be busted.
     let position = node.begin();

@@ -2,6 +2,7 @@
 
 use crate::answered::AnsweredOrders;
 use crate::api::RequestQueue;
+use crate::api::wallet::probes::Probes;
 use crate::deadlines::Deadlines;
 use crate::feed::Channels;
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
@@ -32,7 +33,7 @@ pub(crate) struct App {
     /// `None` if customers cannot deposit and withdraw here.
     pub(crate) payments: Option<crate::api::funding::Payments>,
     pub(crate) answered: AnsweredOrders,
-    pub(crate) probes: crate::api::wallet::position::Probes,
+    pub(crate) probes: Arc<Probes>,
     /// The cross-cluster transfer coordinators that have polled this node recently.
     pub(crate) shares: Mutex<transit::Shares>,
     /// The order-changing requests that are in progress.

@@ -7,6 +7,7 @@
 use crate::admin::{self, Control, Results, TrustedSession};
 use crate::answered::AnsweredOrders;
 use crate::api;
+use crate::api::wallet::probes::Probes;
 use crate::app::{App, Nodes};
 use crate::checkpoint::VERSION;
 use crate::commands::{CommandBuffer, EventList};
@@ -100,6 +101,7 @@ struct Shared {
     progress: Progress,
     hashed_keys: Arc<HashedKeys>,
     pending: Arc<PendingRequests>,
+    probes: Arc<Probes>,
     results: Arc<Results>,
     channels: Arc<Channels>,
     latency: Arc<LatencySamples>,
@@ -114,6 +116,7 @@ impl Shared {
             progress: Progress::default(),
             hashed_keys,
             pending: Arc::default(),
+            probes: Arc::default(),
             results: Arc::default(),
             channels: Arc::default(),
             latency: Arc::default(),
@@ -234,7 +237,7 @@ impl<'a> Servers<'a> {
             reader: if router.is_some() { &self.reads } else { &self.public }.handle().clone(),
             payments: self.payments.clone(),
             answered: AnsweredOrders::default(),
-            probes: api::wallet::position::Probes::default(),
+            probes: Arc::clone(&self.shared.probes),
             shares: Default::default(),
             changes: api::RequestQueue::default(),
             deadlines: Deadlines::default(),
@@ -414,6 +417,7 @@ fn limits(configuration: &Configuration) -> market::Limits {
 pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
     pub(crate) pending: Arc<PendingRequests>,
+    probes: Arc<Probes>,
     results: Arc<Results>,
     /// Tells the router which protocol the active rules version allows.
     protocol: tokio::sync::watch::Sender<Option<Protocol>>,
@@ -439,11 +443,12 @@ impl EventHandler {
         protocol: tokio::sync::watch::Sender<Option<Protocol>>,
     ) -> Self {
         let Started { description: configuration, node, clock, .. } = started;
-        let Shared { state, progress, pending, results, channels, latency, .. } = shared;
+        let Shared { state, progress, pending, probes, results, channels, latency, .. } = shared;
         let conflator = FeedConflator::new(&state, *clock);
         Self {
             state,
             pending,
+            probes,
             results,
             protocol,
             channels,
@@ -559,6 +564,7 @@ impl EventHandler {
         self.results.record(events, state);
         for event in events {
             self.outcomes.record(event, &self.pending);
+            self.probes.handle_event(event);
             if is_current {
                 self.latency.record(event.header().timestamp, self.clock.now());
             }

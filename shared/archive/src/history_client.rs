@@ -3,6 +3,7 @@
 use crate::connection::{Connection, IDLE_TIMEOUT};
 use crate::error::{SnapshotError, SnapshotFault};
 use crate::history_server::MAX_SALVAGED;
+use crate::logger_state::LoggerState;
 use crate::message::{
     MessageError, PackedReportRange, Reply, Request, SnapshotEntry, UPLOAD_CHECK_TIMEOUT, read_message,
     write_message,
@@ -18,10 +19,10 @@ use seal::names::display;
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use wire::{Frame, FrameError, MAX_MESSAGE_LEN, Outbound, Position, Seq, prelude};
+use wire::{Frame, FrameError, MAX_MESSAGE_LEN, Nanos, Outbound, Position, Seq, prelude};
 use zerocopy::IntoBytes;
 
 /// The connect timeout for damage reports and journal repairs, which open their own connections.
@@ -135,6 +136,26 @@ impl HistoryClient {
         let io = |source| ClientError::Io { doing: "connect to", peer: address, source };
         let connection = Connection::connect(&peer, timeout).map_err(io)?;
         Ok(Self { connection, peer: address, key: peer.key })
+    }
+
+    /// Returns the logger's state, and how long before the reply it was taken.
+    pub(crate) fn logger_state(&mut self) -> Result<(Box<LoggerState>, Nanos), ClientError> {
+        match self.request(&Request::State)? {
+            Reply::State(state, age) => Ok((state, age)),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    pub(crate) fn set_read_timeout(&self, timeout: Duration) -> Result<(), ClientError> {
+        self.connection.stream().set_read_timeout(Some(timeout)).map_err(self.io("wait for"))
+    }
+
+    /// Returns a handle with which another thread can end this connection.
+    ///
+    /// # Errors
+    /// The process has run out of file descriptors.
+    pub fn hangup(&self) -> Result<Hangup, ClientError> {
+        self.connection.stream().try_clone().map(Hangup).map_err(self.io("connect to"))
     }
 
     /// Lists the logger's snapshots, oldest first.
@@ -362,7 +383,7 @@ impl HistoryClient {
                 return Err(self.disconnected());
             }
             records.extend(
-                journal::repair::intact_records(&bytes).map(|(number, record)| (number, record.into())),
+                journal::repair::intact_messages(&bytes).map(|(number, message)| (number, message.into())),
             );
         }
         Ok(records)
@@ -411,6 +432,18 @@ impl HistoryClient {
 
     fn disconnected(&self) -> ClientError {
         self.io("read from")(io::ErrorKind::UnexpectedEof.into())
+    }
+}
+
+/// Ends a connection to a logger from another thread, which interrupts a blocked read.
+#[derive(Debug)]
+pub struct Hangup(TcpStream);
+
+impl Hangup {
+    /// Ends the connection.
+    pub fn hang_up(self) {
+        // An error means that it has ended already.
+        let _ = self.0.shutdown(Shutdown::Both);
     }
 }
 

@@ -4,6 +4,7 @@
 use crate::checkpoint::kept_path;
 use crate::connection::{Connection, IDLE_TIMEOUT};
 use crate::error::SnapshotError;
+use crate::logger_state::LoggerState;
 use crate::message::{
     MessageError, PackedReportRange, Reply, Request, SnapshotEntry, read_message, write_message,
 };
@@ -21,7 +22,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::{Epoch, Outbound, Position, Seq};
+use wire::{Epoch, Nanos, Outbound, Position, Seq};
 use zerocopy::FromBytes;
 
 /// The reason given for rejecting requests for events until the logger has verified its event journal against
@@ -29,8 +30,10 @@ use zerocopy::FromBytes;
 /// in the log.
 const UNVERIFIED: &str = "it is not known yet whether all events held here are of the present history";
 const NO_JOURNAL: &str = "this logger keeps no journal of events (`events = false`)";
-/// The maximum number of concurrent connections to one history server.
-pub const MAX_CONNECTIONS: usize = 64;
+const OPENING: &str = "this logger is still opening its log";
+/// The maximum number of concurrent connections to one history server. Every follower has one to ask for the
+/// logger's state, and another if it reads this logger's events.
+pub const MAX_CONNECTIONS: usize = 192;
 /// The maximum number of client sessions whose missed reports can be fetched in one request.
 pub(crate) const MAX_SESSIONS: usize = 1 << 16;
 /// The maximum number of records in one `Salvage` request, which fetches intact records to repair another
@@ -49,6 +52,9 @@ const FAST_POLLS: u32 = 20;
 /// The `nice` value of a connection's thread, so that it does not delay the logger.
 const NICE: i32 = 10;
 
+/// Returns the logger's state and how long ago it was taken, or `None` until the logger has opened its log.
+pub type StateSource = Box<dyn Fn() -> Option<(LoggerState, Nanos)> + Send + Sync>;
+
 /// The settings of a history server.
 pub struct HistoryServerSettings {
     /// The cluster, by [`wire::cluster_id`].
@@ -61,6 +67,8 @@ pub struct HistoryServerSettings {
     pub events: Option<PathBuf>,
     /// The epoch in which the event journal was verified against the log.
     pub events_epoch: JournalEpoch,
+    /// Supplies the state that followers ask for.
+    pub state: StateSource,
     /// The landmarks of the journal of events, once the logger has opened it.
     pub events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     /// The logger's snapshot directory. No other process may write to it.
@@ -159,8 +167,6 @@ impl HistoryServer {
         let (settings, unauthenticated) = (Arc::clone(&self.settings), Arc::clone(&self.unauthenticated));
         let ours = stream.try_clone()?;
         let thread = std::thread::Builder::new().name("history".to_owned()).spawn(move || {
-            // On Linux this lowers the priority of this thread only. It is an optimisation, so ignore errors.
-            let _ = rustix::process::setpriority_process(None, NICE);
             let served = Connection::accept(&stream, settings.key.as_ref()).map_err(MessageError::Io);
             match served.and_then(|mut connection| settings.answer(&mut connection, peer)) {
                 Ok(()) => {}
@@ -203,8 +209,17 @@ impl HistoryServerSettings {
     /// Answers requests until the connection ends.
     fn answer(&self, connection: &mut Connection, peer: SocketAddr) -> Result<(), MessageError> {
         while let Some(request) = read_message(connection)? {
-            tracing::debug!(%peer, ?request, "asked");
+            // The state is cheap to send, and followers reject their clients if it comes late.
+            if request != Request::State {
+                tracing::debug!(%peer, ?request, "asked");
+                // On Linux this lowers the priority of this thread only. It is an optimisation, so ignore errors.
+                let _ = rustix::process::setpriority_process(None, NICE);
+            }
             match request {
+                Request::State => match (self.state)() {
+                    Some((state, age)) => write_message(connection, &Reply::State(Box::new(state), age))?,
+                    None => write_message(connection, &Reply::Refused(OPENING.to_owned()))?,
+                },
                 Request::List => write_message(connection, &self.list())?,
                 Request::Snapshot(seq) => self.hand_over(connection, seq)?,
                 Request::Keep { seq, length } => {

@@ -13,6 +13,7 @@
 //!   from a [`HistorySource`]. [`HistoryFetcher`] implements that trait over TCP, on a background thread.
 //! - [`ReportSource`] and [`ReportFetcher`] fetch reports that clients missed. [`EventSource`] and
 //!   [`EventFetcher`] fetch the complete event stream.
+//! - [`Survey`] decides from every logger's [`LoggerState`] which of them a follower may read.
 //! - A checkpoint ([`encode_checkpoint`]) is the equivalent of a snapshot for nodes that build their state
 //!   from events. Each logger stores the latest checkpoint of each role.
 //!
@@ -42,12 +43,14 @@ mod event_source;
 mod history_client;
 mod history_server;
 mod history_source;
+mod logger_state;
 mod message;
 mod report_source;
 mod snapshot_head;
 mod snapshot_reader;
 mod snapshot_store;
 mod snapshot_writer;
+mod survey;
 mod throttled_writer;
 
 pub use catch_up::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
@@ -55,13 +58,16 @@ pub use checkpoint::{CheckpointError, CheckpointInfo, decode_checkpoint, encode_
 pub use damage_reports::DamageReports;
 pub use error::{SnapshotError, SnapshotFault};
 pub use event_source::{EventComputer, EventFetcher, EventSource, FetchedEvent, NoEventSource};
-pub use history_client::{ClientError, EventStream, FrameStream, HistoryClient, PeerSource};
-pub use history_server::{HistoryServer, HistoryServerSettings, JournalEpoch, MAX_CONNECTIONS};
+pub use history_client::{ClientError, EventStream, FrameStream, Hangup, HistoryClient, PeerSource};
+pub use history_server::{HistoryServer, HistoryServerSettings, JournalEpoch, MAX_CONNECTIONS, StateSource};
 pub use history_source::{
     FetchStart, Fetched, HistoryFetcher, HistoryRequest, HistorySource, MetadataLoader, NoHistorySource,
     SnapshotLoader,
 };
 pub use journal::{EarlierArchive, ReportRange, link_archive};
+pub use logger_state::{
+    EventId, JournalState, LoggerAnswer, LoggerState, StateClient, VerifiedEvents, without_outdated,
+};
 pub use message::SnapshotEntry;
 pub use report_source::{FetchedReports, NoReportSource, ReportFetcher, ReportSource};
 pub use snapshot_head::{
@@ -70,4 +76,5 @@ pub use snapshot_head::{
 pub use snapshot_reader::{SnapshotMetadata, SnapshotReader, StateReader, verify};
 pub use snapshot_store::{SnapshotDraft, SnapshotStore, SnapshotUpload, UnpublishedFile};
 pub use snapshot_writer::SnapshotFileWriter;
+pub use survey::{Contradiction, Evidence, Objection, Survey};
 pub use throttled_writer::ThrottledWriter;

@@ -1,6 +1,7 @@
 //! The messages of the history protocol over TCP: requests and replies. Each is a length and a control
 //! message; some are followed by raw bytes.
 
+use crate::logger_state::LoggerState;
 use cluster::Role;
 use cluster::control::{ControlError, decode_within, encode_within};
 use journal::ReportRange;
@@ -8,7 +9,7 @@ use seal::ChannelError;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 use std::time::Duration;
-use wire::{Outbound, Position, ReportSeq, Seq, SessionId};
+use wire::{Nanos, Outbound, Position, ReportSeq, Seq, SessionId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The longest message, in bytes.
@@ -46,6 +47,8 @@ pub(crate) enum Request {
     Salvage { are_events: bool, first: u64, last: u64 },
     /// Tells the logger that a frame or event it sent was corrupt. There is no reply.
     Damaged { is_event: bool, number: u64 },
+    /// Asks for the logger's state. Releases up to 0.5.0 close the connection.
+    State,
 }
 
 /// A reply.
@@ -70,6 +73,8 @@ pub(crate) enum Reply {
     Following,
     /// The event journal starts at this event, which is later than the requested one.
     Begins(Outbound),
+    /// The logger's state, and how long ago it was taken.
+    State(Box<LoggerState>, Nanos),
 }
 
 /// A snapshot of a logger.

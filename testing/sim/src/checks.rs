@@ -125,6 +125,7 @@ impl<W: Workload> Simulation<W> {
             && self.node_behind().is_none()
             && self.clients.missing_report(&self.checker).is_none()
             && self.missing_instruction().is_none()
+            && self.follower_behind().is_none()
     }
 
     /// A node that has not converged yet, as text.
@@ -215,6 +216,7 @@ impl<W: Workload> Simulation<W> {
             .node_behind()
             .or_else(|| self.clients.missing_report(&self.checker))
             .or_else(|| self.missing_instruction())
+            .or_else(|| self.follower_behind())
             .unwrap_or_default();
         broken("liveness", format_args!("after the repair: {pending}; {}", self.clients.describe_pending()))
     }

@@ -8,6 +8,7 @@
 //!     faults, injection     the planned faults, and what each does
 //!     zones                 faults between three hosts, and what must hold while they last
 //!     recovery              two of three hosts are lost, an operator recovers, and one of them returns
+//!     followers             readers of the loggers' journals, which must know when they are current
 //!     process, host_network the node cores, and their ports on a simulated host
 //!     net, disk, clock      datagrams; logs, synced or not; clocks that drift and jump
 //!     raft                  the supervisors' replicated log
@@ -37,6 +38,7 @@ mod connections;
 pub mod disk;
 pub mod engine_io;
 pub mod faults;
+mod followers;
 pub mod history;
 pub mod host_network;
 mod injection;

@@ -69,6 +69,9 @@ pub struct Plan {
     pub extra_faults: Vec<PlannedFault>,
     /// Loggers do not learn what their disks have lost. The checks must find the consequences.
     pub hide_losses: bool,
+    /// Loggers tell followers their state. Without it, followers trust any logger, as beside release 0.5.0,
+    /// and the checks must find the consequences.
+    pub loggers_tell_state: bool,
     /// Clocks are wrong and bits rot, besides the other faults.
     pub has_host_faults: bool,
     /// Three hosts have one fault of [`crate::zones`], and no other.
@@ -263,6 +266,7 @@ impl Plan {
             archives: Random::new(seed ^ ARCHIVE_SEED).per_mille(600),
             extra_faults: Vec::new(),
             hide_losses: false,
+            loggers_tell_state: true,
             has_host_faults: false,
             has_network_faults: false,
             recovery: None,

@@ -164,6 +164,7 @@ impl<W: Workload> Simulation<W> {
         if scenario.loses_frames {
             self.checker.restart_after_loss(&self.disks);
             self.clients.forget_history();
+            self.forget_milestones();
             self.close_all_connections();
         }
     }

@@ -88,6 +88,8 @@ pub(crate) enum SimEvent {
     RollBack(usize),
     /// What must hold during a fault is checked.
     CheckService,
+    /// The followers ask the loggers, and read.
+    Followers,
 }
 
 /// A host and its node. The process comes and goes; the rest outlives it.
@@ -157,6 +159,7 @@ pub struct Simulation<W: Workload> {
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) zone_fault: Option<crate::zones::ZoneState>,
     pub(crate) recovery: crate::recovery::RecoveryState,
+    pub(crate) followers: crate::followers::Followers,
     /// The supervisors' decisions, folded from the records of their log.
     pub(crate) control: ControlState,
     pub(crate) applied_records: usize,
@@ -251,6 +254,7 @@ impl<W: Workload> Simulation<W> {
             faults,
             zone_fault: None,
             recovery: crate::recovery::RecoveryState::default(),
+            followers: crate::followers::Followers::default(),
             control: ControlState::default(),
             applied_records: 0,
             elections: 0,
@@ -275,6 +279,7 @@ impl<W: Workload> Simulation<W> {
             simulation.schedule_client(client, Nanos::from_millis(20));
         }
         simulation.schedule(Nanos(0), SimEvent::Operator);
+        simulation.start_followers();
         for nth in 0..simulation.faults.len() {
             simulation.schedule(simulation.faults[nth].at, SimEvent::FaultBegins(nth));
         }
@@ -420,6 +425,7 @@ impl<W: Workload> Simulation<W> {
             SimEvent::FaultEnds(nth) => self.end_fault(nth),
             SimEvent::RollBack(at) => self.roll_back(at),
             SimEvent::CheckService => return self.check_service(),
+            SimEvent::Followers => return self.run_followers(),
         }
         Ok(())
     }

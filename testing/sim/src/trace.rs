@@ -116,6 +116,9 @@ pub const OF_RECOVERIES: &[(&str, &str)] = &[
     ("abandoned host reconnected", ""),
     ("abandoned process ended", ""),
     ("records set aside after an accepted loss", ""),
+    ("follower not current", ""),
+    ("follower passed over an outdated logger", ""),
+    ("follower rebuilt after a loss", ""),
 ];
 
 /// Events that must happen in a campaign with market makers.

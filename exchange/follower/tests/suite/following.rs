@@ -1,13 +1,16 @@
 //! A follower applies every event once and in order, even if loggers or the follower fail.
 
-use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotStore};
+use archive::{
+    EventId, HistoryServer, HistoryServerSettings, JournalEpoch, JournalState, LoggerState, SnapshotStore,
+    VerifiedEvents,
+};
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use journal::{Journal, Options, Stream};
 use seal::Peer;
 use std::convert::Infallible;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -44,10 +47,30 @@ struct Logger {
     peer: Peer,
     journal: Journal,
     events_epoch: JournalEpoch,
+    /// The last event that the logger reports in its state.
+    last: Arc<Mutex<EventId>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     history: u64,
     _dir: TempDir,
+}
+
+/// The state of a logger whose log ends in the epoch of its journal, and which has heard of no voters.
+fn state_of(events_epoch: JournalEpoch, last: Arc<Mutex<EventId>>) -> archive::StateSource {
+    Box::new(move || {
+        let (epoch, last) = (events_epoch.epoch(), *last.lock().unwrap());
+        let verified = |epoch| JournalState::Verified(VerifiedEvents { epoch, last, covered: last.cause });
+        let state = LoggerState {
+            voter: cluster::Voter { node: NodeId(1), incarnation: Incarnation(1) },
+            promised: epoch.unwrap_or_default(),
+            grant: None,
+            fence: Epoch(0),
+            last: Position { epoch: epoch.unwrap_or_default(), ..last.cause },
+            executed: last.cause,
+            journal: epoch.map_or(JournalState::Unverified, verified),
+        };
+        Some((state, Nanos(0)))
+    })
 }
 
 impl Logger {
@@ -67,6 +90,7 @@ impl Logger {
         let (journal, _) = Journal::open(&dir.path().join("events"), &options, &mut |_| {}).unwrap();
         let (events_epoch, stop) = (JournalEpoch::default(), Arc::<AtomicBool>::default());
         events_epoch.set(Some(Epoch(1)));
+        let last = Arc::new(Mutex::new(EventId::NONE));
         let settings = HistoryServerSettings {
             damage: Default::default(),
             cluster: wire::cluster_id("test"),
@@ -74,6 +98,7 @@ impl Logger {
             log: dir.path().join("log"),
             events: Some(dir.path().join("events")),
             events_epoch: events_epoch.clone(),
+            state: state_of(events_epoch.clone(), Arc::clone(&last)),
             events_landmarks: Arc::default(),
             store: SnapshotStore::open(&dir.path().join("snapshots")).unwrap(),
             keep: 1,
@@ -83,14 +108,17 @@ impl Logger {
         let peer = Peer { address: service.address().unwrap(), key: None };
         let until = Arc::clone(&stop);
         let thread = std::thread::spawn(move || service.run(&|| until.load(Ordering::Acquire)).unwrap());
-        let mut logger = Self { peer, journal, events_epoch, stop, thread: Some(thread), history, _dir: dir };
+        let mut logger =
+            Self { peer, journal, events_epoch, last, stop, thread: Some(thread), history, _dir: dir };
         logger.append(events);
         logger
     }
 
     fn append(&mut self, count: u64) {
         for _ in 0..count {
-            self.journal.append(&event(self.journal.next(), self.history)).unwrap();
+            let EventMetadata { outbound: number, cause, .. } = metadata(self.journal.next(), self.history);
+            self.journal.append(&event(number.0, self.history)).unwrap();
+            *self.last.lock().unwrap() = EventId { number, cause };
         }
     }
 }
@@ -200,6 +228,31 @@ fn a_follower_of_another_history_gets_an_error() {
     assert!(matches!(&error, FollowError::Lost { known: at, .. } if *at == known), "{error}");
     assert!(error.to_string().contains("set this follower's data aside"), "{error}");
     assert_eq!(numbers.0, [] as [u64; 0]);
+}
+
+#[test]
+fn a_logger_behind_another_ones_epoch_is_not_read_although_it_has_more_events() {
+    let (abandoned, survivor) = (Logger::start(300, 0), Logger::start(40, 1));
+    survivor.events_epoch.set(Some(Epoch(900)));
+    let mut follower = Follower::new(vec![abandoned.peer, survivor.peer], EventPosition::default());
+    let mut numbers = Numbers::default();
+    poll_until(&mut follower, &mut numbers, 40).unwrap();
+    assert_eq!(follower.position(), EventPosition::of(&Event::read(&event(40, 1)).unwrap()));
+    drop(survivor);
+    for _ in 0..6 {
+        follower.receive(&mut numbers).unwrap();
+    }
+    assert_eq!(numbers.0.len(), 40);
+}
+
+#[test]
+fn a_follower_beyond_a_recovered_log_gets_an_error_although_the_log_is_shorter() {
+    let (recovered, known) = (Logger::start(20, 0), EventPosition::of(&Event::read(&event(30, 0)).unwrap()));
+    recovered.events_epoch.set(Some(Epoch(900)));
+    recovered.last.lock().unwrap().cause.epoch = Epoch(900);
+    let error =
+        poll_until(&mut Follower::new(vec![recovered.peer], known), &mut Numbers::default(), 1).unwrap_err();
+    assert!(matches!(error, FollowError::Lost { .. }), "{error}");
 }
 
 #[test]

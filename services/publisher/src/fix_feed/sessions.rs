@@ -45,9 +45,10 @@ impl SessionSender {
     /// the FIX thread. The publisher has resumed from a checkpoint at that event, and checkpoints do not
     /// store sessions. Blocks until a logger supplies them or the process shuts down.
     pub(crate) fn send_earlier(&self, loggers: &[Peer], checkpoint: Outbound, shutdown: &Shutdown) {
-        for logger in loggers.iter().cycle().take_while(|_| !shutdown.requested()) {
+        let usable = std::iter::repeat_with(|| ::archive::without_outdated(loggers));
+        for logger in usable.take_while(|_| !shutdown.requested()).flatten() {
             let mut found = BTreeMap::new();
-            let read = follower::read_definitions(*logger, &mut |data, attached| {
+            let read = follower::read_definitions(logger, &mut |data, attached| {
                 found.extend(login_in(data, attached).map(|(comp_id, login)| (comp_id.to_string(), login)));
             });
             if read.is_ok_and(|last| last >= checkpoint) {

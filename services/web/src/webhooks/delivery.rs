@@ -45,9 +45,7 @@ impl Delivery {
         self.app.channels.channel(Topic::Postings(self.receiver.participant)).subscribe(&wakeup);
         // Wait until the node has caught up. Otherwise a saved cursor that is ahead of the node's state would
         // look as if a restore had discarded its position, and postings would be delivered again.
-        while !self.app.progress.is_current(self.app.clock.now()) {
-            tokio::time::sleep(POLL_INTERVAL / 10).await;
-        }
+        self.wait_until_current().await;
         let (mut after, mut failures) = (None, 0);
         loop {
             match self.send_page(&mut after).await {
@@ -59,6 +57,12 @@ impl Delivery {
                     failures += 1;
                 }
             }
+        }
+    }
+
+    async fn wait_until_current(&self) {
+        while !self.app.progress.is_current(self.app.clock.now()) {
+            tokio::time::sleep(POLL_INTERVAL / 10).await;
         }
     }
 
@@ -134,6 +138,8 @@ impl Delivery {
             json!({ "cluster": cluster, "participant": participant.0, "seq": seq, "postings": postings });
         let body = json!({ "type": kind, "timestamp": time.to_string(), "data": data }).to_string();
         for failures in 0.. {
+            // A node that is not current may hold postings that the cluster has given up.
+            self.wait_until_current().await;
             let now = (self.app.clock.now().0 / Nanos::SECOND.0).cast_signed();
             let (problem, retry_after) = match signer.post(&self.client, url, &id, now, body.clone()).await {
                 Ok(response) if (200..300).contains(&response.status) => {

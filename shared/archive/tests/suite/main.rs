@@ -13,3 +13,4 @@ mod sealed;
 mod serving_support;
 mod store;
 mod support;
+mod survey;

@@ -16,3 +16,16 @@ fn nothing_that_the_survivors_acknowledge_after_a_recovery_is_lost() {
     }
     OF_RECOVERIES.iter().for_each(|(what, _)| assert!(happened.contains(what), "never: {what}"));
 }
+
+#[test]
+fn followers_that_trust_any_logger_call_a_wrong_position_current() {
+    let mut missed = BTreeSet::from(["abandoned follower", "outdated follower"]);
+    for seed in 0..60 {
+        let plan = Plan { loggers_tell_state: false, ..Plan::with_recovery(seed) };
+        run_plan(plan, false).violation.inspect(|violation| _ = missed.remove(violation.check));
+        if missed.is_empty() {
+            return;
+        }
+    }
+    panic!("no check has found: {missed:?}");
+}

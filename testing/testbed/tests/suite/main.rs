@@ -31,6 +31,7 @@ mod failover;
 mod fix_client;
 mod followers;
 mod full_disk;
+mod given_up_history;
 mod guards;
 mod host_faults;
 mod host_names;

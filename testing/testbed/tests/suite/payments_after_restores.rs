@@ -39,6 +39,26 @@ fn a_pay_out_that_the_restored_cluster_has_lost_is_booked_again_and_not_paid_twi
 }
 
 #[test]
+fn no_money_leaves_on_the_word_of_a_web_node_whose_history_was_given_up() {
+    let mut market = Marketplace::start(IMMEDIATE_PAY_OUTS);
+    market.onboard("alice");
+    market.sell(1, "alice", "100.00");
+    market.back_up_cluster();
+    market.pay_out("p-1", "alice", "90.00");
+    market.wait_for("/v1/pay-outs/p-1", "/pay_out_status", "PAID");
+    // The lost events must outnumber those of the restored cluster's start.
+    (0..30).for_each(|nth| _ = market.open_account(0, &format!("lost-{nth}")));
+    market.submit("/dashboard/balance", "amount=100000&currency=usd");
+    // The restored wallet has alice's proceeds again, while the web node agrees with the database.
+    market.restore_cluster_unnoticed(|market| _ = market.pay_out("p-2", "alice", "90.00"));
+    market.pay_out("p-2", "alice", "90.00");
+    wait::until("money waits", || market.has_metric("payments_books_differ 1"));
+    repair(&market);
+    market.wait_for("/v1/pay-outs/p-2", "/pay_out_status", "REFUSED");
+    assert_eq!((market.funds("alice"), market.provider_list("transfers").len()), ([1_000, 0], 1));
+}
+
+#[test]
 fn a_debt_that_was_written_off_stays_so_after_the_database_is_restored_and_no_customer_can_forge_that() {
     let mut market = Marketplace::start(IMMEDIATE_PAY_OUTS);
     market.onboard("alice");

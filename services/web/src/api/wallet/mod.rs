@@ -27,6 +27,7 @@ pub(super) mod links;
 mod lookup;
 pub(crate) mod position;
 mod prepare;
+pub(crate) mod probes;
 pub(crate) mod problems;
 pub(super) mod reads;
 mod repeats;

@@ -5,6 +5,7 @@
 //! the node sends a probe (a request without effect) through the log and waits until it has applied the
 //! probe's event.
 
+use super::probes::Probe;
 use super::{requests, submit};
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
@@ -14,15 +15,14 @@ use crate::router::OwnedOperation;
 use crate::state::ExchangeState;
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use transit::{Position, Token};
 use utoipa::IntoParams;
 use wire::batch::Resolve;
 use wire::terms::HoldAction;
-use wire::{ClOrdId, Money, Nanos, Outbound, SessionId};
+use wire::{ClOrdId, Money, Nanos, Outbound};
 
 /// The response header with the log position that the response reflects.
 const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");
@@ -149,15 +149,6 @@ pub(crate) async fn wait_for_time(
     if has_passed() { Ok(()) } else { Err(Problem::not_current(&app.progress, app.clock.now(), &then)) }
 }
 
-/// When the last successful probe (a no-op request that serves as a read barrier) was sent, and the number of
-/// the event that it produced.
-type LastProbe = Option<(Instant, Outbound)>;
-
-/// Each API key's last probe, a no-op request sent through the log to make a read linearizable. A key has at
-/// most one probe in flight, which serves all of its reads that began before the probe was sent.
-#[derive(Debug, Default)]
-pub(crate) struct Probes(Mutex<BTreeMap<SessionId, Arc<tokio::sync::Mutex<LastProbe>>>>);
-
 /// A read barrier: waits until the state includes everything that any node had acknowledged before this call.
 ///
 /// It sends a probe, a request without effect. A probe sent now is sequenced after all those writes,
@@ -165,21 +156,23 @@ pub(crate) struct Probes(Mutex<BTreeMap<SessionId, Arc<tokio::sync::Mutex<LastPr
 /// sufficient, and does not rely on clocks.
 pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     let began = Instant::now();
-    let last = Arc::clone(
-        app.probes.0.lock().unwrap_or_else(PoisonError::into_inner).entry(trader.session).or_default(),
-    );
+    let last = app.probes.last_of(trader.session);
     let probed = async {
         let mut last = last.lock().await;
-        if let Some((_, event)) = last.filter(|(sent, _)| *sent > began) {
-            return Ok(event);
+        if let Some(probe) = last.as_ref().filter(|probe| probe.sent > began) {
+            return Ok(probe.clone());
         }
-        let sent = Instant::now();
-        let event = probe(app, trader).await?;
-        *last = Some((sent, event));
-        Ok::<_, Problem>(event)
+        Ok::<_, Problem>(last.insert(probe(app, trader).await?).clone())
     };
     match timeout(MAX_WAIT, probed).await {
-        Ok(Ok(event)) => wait_for_position(app, event).await,
+        Ok(Ok(Probe { event, is_applied, .. })) => {
+            wait_for_position(app, event).await?;
+            if is_applied.load(Ordering::Acquire) {
+                return Ok(());
+            }
+            let then = format!("its event {event} is not the one that the exchange has; {NOTHING_READ}");
+            Err(Problem::not_current(&app.progress, app.clock.now(), &then))
+        }
         // `OutcomeUnknown` makes no sense for a read, so it is reported below as `NotCurrent`.
         Ok(Err(problem)) if problem.code != Code::OutcomeUnknown => Err(problem),
         _ => {
@@ -195,10 +188,12 @@ pub(crate) async fn catch_up_if_possible(app: &App, trader: Trader) -> Result<()
     if app.state().has_rules_6() { Box::pin(catch_up(app, trader)).await } else { Ok(()) }
 }
 
-/// Sends a request that the engine always rejects, and returns the rejection's event number. Its id is from a
-/// reserved range, so it cannot collide with a client's.
-async fn probe(app: &App, trader: Trader) -> Result<Outbound, Problem> {
+/// Sends a request that the engine always rejects. Its id is from a reserved range, so it cannot collide with a
+/// client's.
+async fn probe(app: &App, trader: Trader) -> Result<Probe, Problem> {
     let id = ClOrdId::of_repair(zerocopy::IntoBytes::as_bytes(&app.cl_ord_ids.next()));
     let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };
-    Ok(submit::send(app, trader, &OwnedOperation::new(&void)).await?.event)
+    let (sent, is_applied) = (Instant::now(), app.probes.await_event(id));
+    let event = submit::send(app, trader, &OwnedOperation::new(&void)).await?.event;
+    Ok(Probe { sent, event, is_applied })
 }

@@ -84,6 +84,7 @@ fn open(
     let events_epoch = JournalEpoch::default();
     events_epoch.set(Some(wire::Epoch(1)));
     let settings = HistoryServerSettings {
+        state: Box::new(|| None),
         damage: Default::default(),
         cluster: wire::cluster_id("test"),
         key: at.key,

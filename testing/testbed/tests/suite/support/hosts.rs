@@ -45,9 +45,15 @@ impl Hosts {
 
     /// The same with web nodes, which the test starts. Each has a key of its own participant.
     pub(crate) fn with_webs(count: usize, webs: usize, more: &str) -> Self {
+        Self::with_plan(count, more, |plan| plan.webs = webs)
+    }
+
+    /// The same with any further nodes, which the test starts.
+    pub(crate) fn with_plan(count: usize, more: &str, change: impl FnOnce(&mut LocalPlan)) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let shape = if count == 1 { Shape::Development } else { Shape::ThreeHosts };
-        let plan = LocalPlan { more: format!("{SETTINGS}{more}"), webs, ..LocalPlan::of(shape) };
+        let mut plan = LocalPlan { more: format!("{SETTINGS}{more}"), ..LocalPlan::of(shape) };
+        change(&mut plan);
         let path = plan.write(directory.path()).unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
         let with_name = |node: &str| {
@@ -67,7 +73,7 @@ impl Hosts {
         assert!(compiler.status().expect("Rust links with `cc`, so it is installed").success());
         let configuration = Configuration::parse(&path, &text).unwrap();
         let hosts = Self { configuration, count, processes: BTreeMap::new(), directory };
-        (1..=count.max(webs)).for_each(|host| hosts.set_address(host, "127.0.0.1"));
+        (1..=count.max(plan.webs)).for_each(|host| hosts.set_address(host, "127.0.0.1"));
         hosts
     }
 
@@ -149,6 +155,31 @@ impl Hosts {
         let process = self.processes.get_mut(&host).unwrap();
         wait::until("the process ends", || process.try_wait().unwrap().is_some());
         self.processes.remove(&host).unwrap().wait().unwrap()
+    }
+
+    pub(crate) fn wait_for_web_to_end(&mut self, web: usize) -> ExitStatus {
+        self.wait_for_end(self.count + web)
+    }
+
+    /// Restores the only host from a backup, while its followers keep running with their files, as they would
+    /// on hosts that the operator has forgotten.
+    pub(crate) fn restore_behind_followers(&mut self, backup: &str) {
+        self.stop(1);
+        let text = std::fs::read_to_string(self.path("cluster.toml")).unwrap();
+        // With other ports and data, the restore neither hears the followers nor moves their files.
+        let status = self.configuration.streams.status;
+        let elsewhere = format!("{}:{}", status.ip(), testing::ports::free_address().port());
+        let text =
+            text.replace(&status.to_string(), &elsewhere).replace("data = \"data\"", "data = \"restored\"");
+        std::fs::write(self.path("restore.toml"), text).unwrap();
+        self.console(&format!("restore --config restore.toml --from {backup} --accept-loss"));
+        for node in launcher::CORE_ROLES.map(|role| format!("{role}-1")) {
+            let (restored, data) = (self.path("restored").join(&node), self.path("data").join(&node));
+            // Some roles have no files.
+            let _ = std::fs::remove_dir_all(&data);
+            assert!(!restored.exists() || std::fs::rename(restored, data).is_ok());
+        }
+        self.start(1);
     }
 
     /// Waits until a process asks to be started again, and does so.

@@ -139,6 +139,20 @@ impl Marketplace {
         self.start_all();
     }
 
+    /// Restores the cluster while the web nodes and the service keep running, and waits until the web nodes have
+    /// ended. `meanwhile` runs while they still hold the history that was given up, and the cluster is back.
+    pub(crate) fn restore_cluster_unnoticed(&mut self, meanwhile: impl FnOnce(&Self)) {
+        wait::until("the service is idle", || self.has_metric("payments_due 0"));
+        self.hosts.restore_behind_followers("copy");
+        meanwhile(self);
+        for mut web in self.processes.drain(..2).collect::<Vec<_>>() {
+            wait::until("the web node ends", || web.0.try_wait().unwrap().is_some());
+        }
+        self.spawn("node --node web-1");
+        self.spawn("node --node web-2");
+        self.hosts.settle();
+    }
+
     fn copy_database(&mut self, from: &str, to: &str) {
         self.stop_all();
         for ending in ["", "-wal", "-shm"] {

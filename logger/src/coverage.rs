@@ -1,0 +1,71 @@
+//! Estimates up to which command the event journal is complete.
+//!
+//! Not every command has an event, so a journal that is cut off from the engines looks like one of a quiet
+//! cluster. Followers tell the two apart by comparing what the engines have executed with what the journal
+//! covers.
+
+use wire::{Nanos, Position};
+
+/// The journal counts as cut off from the hot engine after this many heartbeat intervals of silence.
+const SILENT_HEARTBEATS: u64 = 3;
+
+/// The state of the event journal's source at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Intake {
+    /// The number of the next event to store.
+    pub(crate) next: u64,
+    /// How many further events the source has announced.
+    pub(crate) lag: u64,
+    /// Whether the source is the engine of this process.
+    pub(crate) is_local: bool,
+}
+
+/// Tracks the last command whose events are all stored.
+#[derive(Debug)]
+pub(crate) struct Coverage {
+    covered: Position,
+    /// An executed command, and the number that follows the events which had been announced by then.
+    awaited: Option<(Position, u64)>,
+    hot_heard_at: Option<Nanos>,
+}
+
+impl Coverage {
+    pub(crate) fn new() -> Self {
+        Self { covered: Position::GENESIS, awaited: None, hot_heard_at: None }
+    }
+
+    pub(crate) fn handle_hot_heartbeat(&mut self, now: Nanos) {
+        self.hot_heard_at = Some(now);
+    }
+
+    /// A new epoch may drop the commands of events that were announced.
+    pub(crate) fn handle_epoch(&mut self) {
+        self.awaited = None;
+    }
+
+    /// Returns the last covered command, given the last one that an engine has `executed`.
+    pub(crate) fn update(
+        &mut self,
+        now: Nanos,
+        heartbeat_interval: Nanos,
+        executed: Position,
+        intake: Intake,
+    ) -> Position {
+        let is_recent = |at| now.since(at).0 <= SILENT_HEARTBEATS * heartbeat_interval.0;
+        if let Some((executed, _)) = self.awaited.take_if(|(_, end)| *end <= intake.next) {
+            self.covered = executed;
+        }
+        if self.awaited.is_none() && (intake.is_local || self.hot_heard_at.is_some_and(is_recent)) {
+            match intake.lag {
+                0 => self.covered = executed,
+                lag => self.awaited = Some((executed, intake.next + lag)),
+            }
+        }
+        self.covered
+    }
+
+    /// The last covered command, without a look at the source.
+    pub(crate) fn covered(&self) -> Position {
+        self.covered
+    }
+}

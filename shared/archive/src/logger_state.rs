@@ -1,0 +1,157 @@
+//! What a logger tells a reader about itself, and the client that asks for it.
+
+use crate::history_client::{ClientError, HistoryClient};
+use cluster::{Grant, Voter};
+use seal::Peer;
+use serde::{Deserialize, Serialize};
+use std::io::ErrorKind;
+use std::time::Duration;
+use wire::{Epoch, Nanos, Outbound, Position};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+/// After this long without an answer, the client connects again. A connection that has outlived a partition
+/// would otherwise stay silent until TCP's next retransmission, which can be many seconds away.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Identifies an event in one history: its number, and the command that produced it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventId {
+    /// The event's number; 0 before the first event.
+    pub number: Outbound,
+    /// The position of the command that produced the event.
+    pub cause: Position,
+}
+
+impl EventId {
+    /// The place before the first event.
+    pub const NONE: Self = Self { number: Outbound(0), cause: Position::GENESIS };
+}
+
+/// The state of a logger's journal of events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JournalState {
+    /// The logger keeps no journal of events.
+    Absent,
+    /// The logger does not know yet whether its events belong to the current history, and sends none.
+    Unverified,
+    /// The logger sends its events.
+    Verified(VerifiedEvents),
+}
+
+/// A journal whose events all belong to the history of one epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VerifiedEvents {
+    /// The epoch against whose log the events were checked.
+    pub epoch: Epoch,
+    /// The last stored event.
+    pub last: EventId,
+    /// The journal has the events of the commands up to this one. Not every command has an event, so this can
+    /// be later than the cause of `last`.
+    pub covered: Position,
+}
+
+/// What a reader needs to know about a logger to decide whether that logger speaks for the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoggerState {
+    /// The logger, with its current incarnation.
+    pub voter: Voter,
+    /// The epoch that it has promised.
+    pub promised: Epoch,
+    /// The latest grant of an epoch that it has heard of, which names the voters.
+    pub grant: Option<Grant>,
+    /// The latest epoch that it knows to have begun with an accepted loss; 0 if it knows of none.
+    pub fence: Epoch,
+    /// The end of its log.
+    pub last: Position,
+    /// The last command that it knows an engine to have executed.
+    pub executed: Position,
+    /// Its journal of events.
+    pub journal: JournalState,
+}
+
+/// A logger's answer to a request for its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LoggerAnswer {
+    /// The logger's state.
+    State(Box<LoggerState>),
+    /// The logger runs release 0.5.0 or an earlier one, which does not know the request.
+    EarlierRelease,
+}
+
+/// Asks one logger for its state, repeatedly and over one connection.
+#[derive(Debug)]
+pub struct StateClient {
+    logger: Peer,
+    client: Option<HistoryClient>,
+}
+
+impl StateClient {
+    /// Creates a client. It connects at the first request.
+    #[must_use]
+    pub fn new(logger: Peer) -> Self {
+        Self { logger, client: None }
+    }
+
+    /// Returns the logger's answer, and how old it was when the logger sent it.
+    ///
+    /// # Errors
+    /// The logger is unreachable, or is still opening its log.
+    pub fn ask(&mut self) -> Result<(LoggerAnswer, Nanos), ClientError> {
+        let client = self.client.take().map_or_else(|| self.connect(), Ok)?;
+        if let Some(answer) = self.ask_through(client)? {
+            return Ok(answer);
+        }
+        // An earlier release closes the connection at an unknown request, but so does a logger that restarts.
+        // Only the former does it again, right after it has answered another request.
+        let mut client = self.connect()?;
+        client.list_snapshots()?;
+        Ok(self.ask_through(client)?.unwrap_or((LoggerAnswer::EarlierRelease, Nanos(0))))
+    }
+
+    /// Returns `None` if the logger closes the connection.
+    fn ask_through(
+        &mut self,
+        mut client: HistoryClient,
+    ) -> Result<Option<(LoggerAnswer, Nanos)>, ClientError> {
+        match client.logger_state() {
+            Ok((state, age)) => {
+                self.client = Some(client);
+                Ok(Some((LoggerAnswer::State(state), age)))
+            }
+            Err(ClientError::Io { source, .. }) if source.kind() == ErrorKind::UnexpectedEof => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn connect(&self) -> Result<HistoryClient, ClientError> {
+        let client = HistoryClient::connect(self.logger, CONNECT_TIMEOUT)?;
+        client.set_read_timeout(ANSWER_TIMEOUT)?;
+        Ok(client)
+    }
+}
+
+/// Asks all `loggers` once, and returns them without those that are known to be behind another one's epoch.
+/// Such a logger may hold a history that an operator has given up. A logger that does not answer stays in the
+/// list, so that the caller can report why it is of no use.
+#[must_use]
+pub fn without_outdated(loggers: &[Peer]) -> Vec<Peer> {
+    let state_of = |logger: Peer| match StateClient::new(logger).ask() {
+        Ok((LoggerAnswer::State(state), _)) => Some(state),
+        Ok((LoggerAnswer::EarlierRelease, _)) | Err(_) => None,
+    };
+    let states: Vec<_> = std::thread::scope(|scope| {
+        let threads: Vec<_> = loggers.iter().map(|logger| scope.spawn(move || state_of(*logger))).collect();
+        threads.into_iter().map(|thread| thread.join().ok().flatten()).collect()
+    });
+    let latest = states.iter().flatten().map(|state| state.last.epoch).max();
+    let is_outdated = |state: &LoggerState| Some(state.last.epoch) < latest;
+    let usable = loggers.iter().zip(&states).filter(|(_, state)| !state.as_deref().is_some_and(is_outdated));
+    usable.map(|(logger, _)| *logger).collect()
+}
+
+impl LoggerState {
+    /// The latest epoch that this logger knows to have replaced all earlier ones.
+    pub(crate) fn latest_epoch(&self) -> Epoch {
+        self.last.epoch.max(self.fence)
+    }
+}

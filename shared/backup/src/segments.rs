@@ -65,6 +65,8 @@ pub(super) struct SegmentWriter<'a> {
     /// last segment's seal, as it does in every journal.
     seals: Vec<Seal>,
     records: Vec<u8>,
+    /// Whether this run packs the messages that it appends.
+    packs: bool,
     hasher: SegmentHasher,
     last: Position,
     /// The file names that the folder contained when this writer was opened.
@@ -103,6 +105,7 @@ impl<'a> SegmentWriter<'a> {
             header,
             seals,
             records,
+            packs: false,
             hasher,
             last: header.before,
             names,
@@ -202,6 +205,11 @@ impl<'a> SegmentWriter<'a> {
         (self.header.before, self.last) = (position, position);
     }
 
+    /// Packs the messages of this run, unless some are buffered already. A segment has only one form.
+    pub(super) fn start_packing(&mut self) {
+        self.packs |= self.records.is_empty();
+    }
+
     /// Appends a record. The caller must have verified that it is the next one.
     pub(super) fn append(&mut self, message: &[u8], position: Position) -> anyhow::Result<()> {
         if (HEADER_LEN + self.records.len() + message.len().next_multiple_of(8)) as u64
@@ -209,7 +217,11 @@ impl<'a> SegmentWriter<'a> {
         {
             self.store_segment()?;
         }
-        self.records.extend_from_slice(message);
+        if self.packs {
+            packing::pack(message, &mut self.records);
+        } else {
+            self.records.extend_from_slice(message);
+        }
         self.records.resize(self.records.len().next_multiple_of(8), 0);
         self.hasher.add(message);
         self.last = position;
@@ -239,7 +251,9 @@ impl<'a> SegmentWriter<'a> {
             return Ok(());
         }
         let segment_len = ((HEADER_LEN + self.records.len()) as u64).next_multiple_of(MIN_SEGMENT_LEN);
-        let mut bytes = [&Header { segment_len, ..self.header }.to_bytes()[..], &self.records].concat();
+        let header = Header { segment_len, ..self.header };
+        let header = if self.packs { header.to_packed_bytes() } else { header.to_bytes() };
+        let mut bytes = [&header[..], &self.records].concat();
         bytes.resize(usize::try_from(segment_len)?, 0);
         let (name, path) = (segment_name(self.header.first()), self.write_scratch(&bytes)?);
         if !self.place.create(self.folder, &name, &path)? {

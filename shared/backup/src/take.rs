@@ -68,8 +68,15 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
     // before it started.
     std::thread::park_timeout(EVENT_DELAY);
     let (mut offers, mut errors) = (Vec::new(), Vec::new());
+    // A logger that an operator has given up may have the longest log.
+    let usable = archive::without_outdated(&configuration.loggers());
     for logger in configuration.event_loggers() {
-        match Offer::of(configuration.peer(logger)) {
+        let peer = configuration.peer(logger);
+        if usable.iter().all(|other| other.address != peer.address) {
+            errors.push(format!("{}: its log is behind the cluster's epoch", logger.name));
+            continue;
+        }
+        match Offer::of(peer) {
             Ok(offer) => offers.push((&logger.name, offer)),
             Err(error) => errors.push(format!("{}: {error:#}", logger.name)),
         }
@@ -116,6 +123,8 @@ struct Offer {
     committed: Position,
     last_event: Outbound,
     snapshots: Vec<SnapshotEntry>,
+    /// Whether its last event shows that no release without packing will have to read the backup.
+    allows_packing: bool,
 }
 
 impl Offer {
@@ -132,16 +141,16 @@ impl Offer {
                 Ok(_) => bail!("its journal of events has no end"),
             };
         ensure!(last_event != Outbound(0), "it has no events yet");
-        let mut committed = Position::GENESIS;
-        read_events(client.follow_events(last_event)?, last_event, last_event, &mut |event, _| {
-            committed = event.cause();
+        let (mut committed, mut allows_packing) = (Position::GENESIS, false);
+        read_events(client.follow_events(last_event)?, last_event, last_event, &mut |event, bytes| {
+            (committed, allows_packing) = (event.cause(), journal::allows_packing(Stream::Events, bytes));
             Ok(())
         })?;
         let committed = snapshots
             .iter()
             .map(|snapshot| snapshot.position)
             .fold(committed, |one, other| if other.seq > one.seq { other } else { one });
-        Ok(Self { logger, committed, last_event, snapshots })
+        Ok(Self { logger, committed, last_event, snapshots, allows_packing })
     }
 
     fn connect(&self) -> Result<HistoryClient, ClientError> {
@@ -206,6 +215,10 @@ impl Backup<'_> {
     /// Copies frames, events and the newest snapshot, in that order, so that an interrupted backup never has
     /// an event or snapshot without its frame.
     fn copy(&mut self, offer: &Offer) -> anyhow::Result<()> {
+        if offer.allows_packing {
+            self.frames.start_packing();
+            self.events.start_packing();
+        }
         self.copy_frames(offer)?;
         self.copy_events(offer)?;
         offer.snapshots.last().map_or(Ok(()), |newest| self.copy_snapshot(offer, newest.seq))

@@ -333,6 +333,8 @@ tests:
       - {series: 'lockstep_backup_interval_seconds{cluster="bad", node="supervisor-1"}', values: '60x120'}
       - {series: 'lockstep_backup_completed_timestamp_seconds{cluster="bad", node="supervisor-1"}', values: '0+15x8 120x110'}
       - {series: 'lockstep_backup_damaged{cluster="bad", node="supervisor-1"}', values: '0x8 1x110'}
+      - {series: 'lockstep_backup_vanished{cluster="good", node="supervisor-1"}', values: '0x120'}
+      - {series: 'lockstep_backup_vanished{cluster="bad", node="supervisor-1"}', values: '0x8 1x110'}
       - {series: 'lockstep_backup_of_other_log{cluster="good", node="supervisor-1"}', values: '0x120'}
       - {series: 'lockstep_backup_of_other_log{cluster="bad", node="supervisor-1"}', values: '0x8 1x110'}
       - {series: 'lockstep_sequencer_committed_position{cluster="good", node="sequencer-1"}', values: '0+100x120'}
@@ -359,6 +361,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="LockstepBackupOld", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepBackupDamaged", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepBackupVanished", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepBackupOfOtherLog", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepSecondSiteDown", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepSecondSiteLags", cluster="bad"}', value: 1}

@@ -372,6 +372,13 @@ groups:
           summary: "{{ $labels.cluster }}: a segment of the backup is missing or damaged"
           description: "A restore would end there. Point backup.to at an empty place."
           runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
+      - alert: LockstepBackupVanished
+        expr: max by (cluster) (lockstep_backup_vanished) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: backup.to no longer holds the backup"
+          description: "No backups are taken. Mount its storage, or begin a new backup with lockstep backup."
+          runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
       - alert: LockstepBackupOfOtherLog
         expr: max by (cluster) (lockstep_backup_of_other_log) > 0
         labels: {severity: page}

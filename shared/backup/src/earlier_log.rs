@@ -13,6 +13,8 @@ use wire::Nanos;
 /// How long an unreachable destination delays a new log. The wait is bounded so that a broken destination
 /// cannot keep a cluster that really is new from starting.
 const UNREACHABLE_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
+/// A destination that has not answered after this long is reported.
+const SLOW_AFTER: Nanos = Nanos(3 * Nanos::SECOND.0);
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of the latest attempt to read the destination.
@@ -33,6 +35,8 @@ pub(super) struct EarlierLogSearch {
     began_at: Nanos,
     findings: Receiver<Finding>,
     finding: Finding,
+    /// Whether the search has lasted longer than an attempt normally takes.
+    is_slow: bool,
 }
 
 impl EarlierLogSearch {
@@ -47,11 +51,18 @@ impl EarlierLogSearch {
         let spawned =
             std::thread::Builder::new().name("backup-search".to_owned()).spawn(health::inherit(search));
         spawned.context("cannot start the thread that looks for an earlier backup")?;
-        Ok(Self { destination: destination.to_owned(), began_at: now, findings, finding: Finding::Pending })
+        Ok(Self {
+            destination: destination.to_owned(),
+            began_at: now,
+            findings,
+            finding: Finding::Pending,
+            is_slow: false,
+        })
     }
 
     /// Applies the thread's new findings.
-    pub(super) fn poll(&mut self) {
+    pub(super) fn poll(&mut self, now: Nanos) {
+        self.is_slow = now.since(self.began_at) >= SLOW_AFTER;
         for finding in self.findings.try_iter() {
             // A backup that was seen still exists when its destination becomes unreachable.
             if matches!((&self.finding, &finding), (Finding::Backup, Finding::Unreachable(_))) {
@@ -83,14 +94,20 @@ impl EarlierLogSearch {
     /// Tells the operator why no log begins, and what to do. The destination comes last, because
     /// `lockstep status` truncates a long text.
     pub(super) fn problem(&self) -> Option<String> {
-        self.has_found_backup().then(|| {
-            format!(
+        let waits = "the loggers are empty, and backup.to may hold an earlier log, so a new log begins only after a minute";
+        match &self.finding {
+            Finding::Empty => None,
+            Finding::Pending => {
+                self.is_slow.then(|| format!("{waits}: {} does not answer", self.destination))
+            }
+            Finding::Unreachable(error) => Some(format!("{waits}: {error}")),
+            Finding::Backup => Some(format!(
                 "the loggers are empty, but backup.to holds an earlier log, so no new log is begun. To get the data back, stop all \
                  nodes, and run `lockstep restore --from PLACE --accept-loss` on every host. To start afresh on purpose, move that \
-                 backup away, or point backup.to at an empty place and restart. The place is {}",
+                 backup out of its directory, or point backup.to at an empty place and restart. The place is {}",
                 self.destination
-            )
-        })
+            )),
+        }
     }
 }
 
@@ -116,9 +133,10 @@ mod tests {
             began_at,
             findings,
             finding: Finding::Pending,
+            is_slow: false,
         };
         found.iter().for_each(|finding| sender.send(finding.clone()).unwrap());
-        search.poll();
+        search.poll(began_at);
         search.allows_new_log(began_at.saturating_add(Nanos::from_millis(1_000 * seconds)))
     }
 
@@ -137,11 +155,11 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_directory_is_empty_and_one_that_cannot_be_listed_is_unreachable() {
+    fn a_directory_that_is_missing_or_cannot_be_listed_is_unreachable() {
         let directory = tempfile::tempdir().unwrap();
         let copy = directory.path().join("copy");
         let found = || find(copy.to_str().unwrap());
-        assert_eq!(found(), Finding::Empty);
+        assert!(matches!(found(), Finding::Unreachable(_)));
         std::fs::write(&copy, "").unwrap();
         assert!(matches!(found(), Finding::Unreachable(_)));
         std::fs::remove_file(&copy).unwrap();

@@ -11,6 +11,7 @@
 //! | `take` | one backup run, which creates or extends a backup |
 //! | `schedule` | the periodic runs configured by `[backup]` |
 //! | `earlier_log` | keeps an empty cluster from beginning a new log beside the backup of an earlier one |
+//! | `expectation` | notices that the scheduled destination has lost its backup |
 //! | `download` | reads a backup in a bucket, for a check or a restore |
 //! | `lineage`, `waiver` | marker files that a restore or a recovery writes for the supervisors |
 //!
@@ -28,6 +29,7 @@
 mod bucket;
 mod download;
 mod earlier_log;
+mod expectation;
 mod lineage;
 mod place;
 mod schedule;
@@ -37,7 +39,7 @@ mod waiver;
 
 pub use download::{Download, FetchError, FetchedFile};
 pub use lineage::Lineage;
-pub use place::is_url;
+pub use place::{is_missing, is_url};
 pub use schedule::Schedule;
 pub use segments::Extent;
 pub use take::{Taken, take};

@@ -42,6 +42,12 @@ pub fn is_url(place: &str) -> bool {
     place.contains("://")
 }
 
+/// Whether a backup location is a directory that does not exist.
+#[must_use]
+pub fn is_missing(place: &str) -> bool {
+    !is_url(place) && Path::new(place).try_exists().is_ok_and(|exists| !exists)
+}
+
 /// Opens a bucket, or creates a directory and locks it.
 pub(super) fn open(place: &str) -> anyhow::Result<Box<dyn Place>> {
     if !is_url(place) {
@@ -60,8 +66,9 @@ fn open_bucket(url: &str) -> anyhow::Result<Box<dyn Place>> {
 }
 
 /// Whether a backup location holds a segment of a log. Unlike [`open`], this creates and locks nothing, so
-/// all supervisors can call it at once.
+/// all supervisors can call it at once. A missing directory is an error, since its storage may not be mounted.
 pub(super) fn holds_log(place: &str) -> anyhow::Result<bool> {
+    anyhow::ensure!(!is_missing(place), "there is no directory {place}: mount its storage, or create it");
     let files =
         if is_url(place) { open_bucket(place)?.files(LOG)? } else { files_in(&Path::new(place).join(LOG))? };
     Ok(files.iter().any(|file| first_number(&file.name).is_some()))

@@ -2,6 +2,7 @@
 //! destination holds.
 
 use crate::earlier_log::EarlierLogSearch;
+use crate::expectation::{Expectation, Vanished};
 use crate::segments::{Damaged, OtherLog};
 use anyhow::Context;
 use cluster::Supervisor;
@@ -16,6 +17,8 @@ use wire::Nanos;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The delay before a failed backup is retried. It doubles after each failure, up to the backup interval.
 const FIRST_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
+/// How often a supervisor that takes no backups looks for the first one at the destination.
+const LOOK_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// The backup thread's `nice` value, so that threads serving clients take priority.
 const NICE: i32 = 10;
 
@@ -39,7 +42,7 @@ impl Schedule {
     pub fn start(started: &Started) -> anyhow::Result<Option<Self>> {
         let Started { description: configuration, clock, metrics, .. } = started;
         let Some(schedule) = configuration.extensions.backup.clone() else { return Ok(None) };
-        let [interval, completed, damaged] = [(); 3].map(|()| Gauge::default());
+        let [interval, completed, damaged, vanished] = [(); 4].map(|()| Gauge::default());
         interval.set(seconds(schedule.every));
         metrics.add("lockstep_backup_interval_seconds", "The time between two scheduled backups", interval);
         metrics.add(
@@ -52,6 +55,11 @@ impl Schedule {
             "1 if this supervisor's last backup found a segment missing or damaged",
             damaged.clone(),
         );
+        metrics.add(
+            "lockstep_backup_vanished",
+            "1 if `backup.to` has held a backup, and held none at this supervisor's last attempt",
+            vanished.clone(),
+        );
         let [is_active, is_new_log_held, is_of_other_log] =
             [(); 3].map(|()| Arc::new(AtomicBool::new(false)));
         let signs = [Arc::clone(&is_new_log_held), Arc::clone(&is_of_other_log)];
@@ -63,11 +71,13 @@ impl Schedule {
         let destination = schedule.to.clone();
         let runner = Runner {
             configuration: configuration.clone(),
+            expectation: Expectation::new(&configuration.data_of(&started.node), &schedule.to),
             schedule,
             clock: *clock,
             is_active: Arc::downgrade(&is_active),
             completed,
             damaged,
+            vanished,
             is_of_other_log,
         };
         let spawned = std::thread::Builder::new()
@@ -89,7 +99,7 @@ impl Schedule {
         } else if self.search.is_none() && supervisor.is_about_to_begin_log(now) {
             self.search = Some(EarlierLogSearch::start(&self.destination, now)?);
         }
-        self.search.iter_mut().for_each(EarlierLogSearch::poll);
+        self.search.iter_mut().for_each(|search| search.poll(now));
         let search = self.search.as_ref();
         self.is_new_log_held.store(search.is_some_and(EarlierLogSearch::has_found_backup), Ordering::Relaxed);
         Ok(search.is_some_and(|search| search.allows_new_log(now)))
@@ -115,30 +125,49 @@ struct Runner {
     is_active: Weak<AtomicBool>,
     completed: Gauge,
     damaged: Gauge,
+    vanished: Gauge,
+    expectation: Expectation,
     is_of_other_log: Arc<AtomicBool>,
 }
 
 impl Runner {
+    fn take(&self, turn: u64) -> anyhow::Result<crate::Taken> {
+        self.expectation.check()?;
+        let taken = crate::take(&self.configuration, &self.schedule.to, Some(turn))?;
+        self.expectation.check().map(|()| taken)
+    }
+
     fn run(&self) {
         node::process::lower_priority(NICE);
         let BackupSchedule { to, every } = &self.schedule;
         // `turn` selects which old segments to re-verify. Derive it from the clock, so that a supervisor that
         // takes over does not check the same segments again.
         let mut turn = self.clock.now().0 / every.0;
-        let (mut due, mut retry) = (Nanos(0), FIRST_RETRY);
+        let (mut due, mut look_at, mut retry) = (Nanos(0), Nanos(0), FIRST_RETRY);
         while let Some(is_active) =
             self.is_active.upgrade().map(|is_active| is_active.load(Ordering::Relaxed))
         {
             let now = self.clock.now();
             if !is_active && now >= due {
                 self.damaged.set(0);
+                self.vanished.set(0);
                 self.is_of_other_log.store(false, Ordering::Relaxed);
+            }
+            // This supervisor may take the next backup, so it must know of those that others have taken.
+            if !is_active && now >= look_at {
+                look_at = now.saturating_add(LOOK_INTERVAL.min(*every));
+                if !self.expectation.is_set() {
+                    // Only the supervisor that takes the backups reports a broken destination.
+                    let _ = self.expectation.check();
+                }
             }
             if !is_active || now < due {
                 std::thread::park_timeout(POLL_INTERVAL);
                 continue;
             }
-            match crate::take(&self.configuration, to, Some(turn)) {
+            let taken = self.take(turn);
+            self.vanished.set(taken.as_ref().is_err_and(anyhow::Error::is::<Vanished>).into());
+            match taken {
                 Ok(taken) => {
                     self.damaged.set(taken.damage.is_some().into());
                     self.is_of_other_log.store(false, Ordering::Relaxed);

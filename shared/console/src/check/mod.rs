@@ -49,6 +49,13 @@ fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::i
     for warning in configuration.process_warnings().into_iter().chain(local_events).chain(unresolved) {
         writeln!(out, "warning: {warning}")?;
     }
+    if let Some(schedule) = configuration.extensions.backup.as_ref().filter(|it| backup::is_missing(&it.to)) {
+        writeln!(
+            out,
+            "warning: backup.to is {}, and this host has no such directory. Supervisors do not create it",
+            schedule.to
+        )?;
+    }
     if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {
         writeln!(
             out,

@@ -193,7 +193,8 @@ fn the_check_of_a_backup_fails_whichever_file_is_missing_or_damaged() {
 
 #[test]
 fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_continues() {
-    let mut hosts = Hosts::new(3, &format!("{SMALL_SEGMENTS}[backup]\nto = \"copy\"\nevery = \"1s\"\n"));
+    let mut hosts = Hosts::new(3, &format!("{SMALL_SEGMENTS}{SCHEDULE}"));
+    std::fs::create_dir(hosts.path("copy")).unwrap();
     hosts.start_all();
     let highest = |hosts: &Hosts, metric| {
         (1..=3).filter_map(|host| hosts.metric(&format!("supervisor-{host}"), metric)).fold(0.0, f64::max)
@@ -225,6 +226,7 @@ const OTHER_LOG: &str = "lockstep_backup_of_other_log";
 /// Returns a stopped cluster that has lost all its data, and the orders that its backup `copy` holds.
 fn lost_cluster_with_backup(count: usize) -> (Hosts, Vec<String>) {
     let mut hosts = Hosts::new(count, SCHEDULE);
+    std::fs::create_dir(hosts.path("copy")).unwrap();
     hosts.start_all();
     let orders = hosts.place(1, "kept", 1);
     wait::until("the order is in the backup", || {
@@ -274,19 +276,64 @@ fn a_new_log_begins_once_the_backup_is_moved_away_and_pages_if_that_backup_retur
         }
         start_beside_backup(&mut hosts, 1);
         std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
+        wait::until("the status explains the wait", || {
+            hosts.console("status --once").contains("mount its storage")
+        });
+        std::fs::create_dir(hosts.path("copy")).unwrap();
         hosts.settle();
         assert_eq!(hosts.count_open(1, &orders), 0);
         assert_eq!(hosts.metric("supervisor-1", OTHER_LOG), Some(0.0));
 
         // The storage with the earlier backup is mounted again.
         hosts.stop_all();
-        std::fs::create_dir_all(hosts.path("copy")).unwrap();
         std::fs::remove_dir_all(hosts.path("copy")).unwrap();
         std::fs::rename(hosts.path("earlier"), hosts.path("copy")).unwrap();
         let segments = hosts.files("copy/log", ".seg");
         hosts.start_all();
         wait::until("the other log is reported", || hosts.metric("supervisor-1", OTHER_LOG) == Some(1.0));
         assert_eq!(hosts.files("copy/log", ".seg"), segments, "the earlier backup is left alone");
+    }
+}
+
+#[test]
+fn no_supervisor_backs_up_to_a_bare_mount_point_until_an_operator_begins_a_backup_there() {
+    let mut hosts = Hosts::new(3, SCHEDULE);
+    std::fs::create_dir(hosts.path("copy")).unwrap();
+    hosts.start_all();
+    let knows = |host| hosts.path(&format!("data/supervisor-{host}/backed-up-to")).exists();
+    wait::until("all supervisors know of the backup", || (1..=3).all(knows));
+    hosts.stop_all();
+    std::fs::rename(hosts.path("copy"), hosts.path("unmounted")).unwrap();
+    std::fs::create_dir(hosts.path("copy")).unwrap();
+    hosts.start_all();
+    let pages = || {
+        (1..=3)
+            .any(|host| hosts.metric(&format!("supervisor-{host}"), "lockstep_backup_vanished") == Some(1.0))
+    };
+    wait::until("the missing backup is reported", pages);
+    assert!(!hosts.path("copy/log").exists());
+    wait::until("an operator begins a backup", || hosts.try_console("backup --to copy").is_ok());
+    let order = hosts.place(1, "later", 1).remove(0);
+    wait::until("the schedule continues", || {
+        !pages() && hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(&order))
+    });
+}
+
+#[test]
+fn a_backup_and_a_restored_log_are_packed_and_a_saved_seal_still_holds() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    hosts.place(1, "order", 2_000);
+    hosts.console("backup --to copy");
+    hosts.stop_all();
+    let verified = hosts.console("log verify data/logger-1/log");
+    let chain = &verified.split_once(": chain ").unwrap().1[..64];
+    let seal = format!("{chain}@{}", number_after(&verified, "sealed up to "));
+    hosts.console("restore --from copy --accept-loss");
+    hosts.console(&format!("log verify data/logger-1/log --expect {seal}"));
+    for journal in ["copy/log", "copy/events", "data/logger-1/log", "data/logger-1/events"] {
+        let version = std::fs::read(hosts.files(journal, ".seg").last().unwrap()).unwrap()[8];
+        assert_eq!(version, 2, "{journal} is not packed");
     }
 }
 

@@ -282,6 +282,11 @@ impl<S: Subscription> EventReader<S> {
         has_local_news || self.network.may_have_data()
     }
 
+    /// Whether events come from the engine of this process.
+    pub fn is_local(&self) -> bool {
+        self.cursor.is_some()
+    }
+
     /// The number of the next event to deliver.
     pub fn expected(&self) -> u64 {
         self.cursor.as_ref().map_or_else(|| self.network.expected(), |cursor| cursor.next)

@@ -33,7 +33,7 @@ pub struct Record {
     cancel_rejects: BTreeMap<(SessionId, ClOrdId), u64>,
     /// Mass cancels in the history, each with the number of cancelled orders.
     mass_cancels: BTreeSet<(SessionId, ClOrdId, u64)>,
-    /// New orders that were accepted, and how often.
+    /// New orders that were accepted in the current trading day, and how often.
     accepted: BTreeMap<(SessionId, ClOrdId), u64>,
     /// Client requests in the history, and how often each one is there.
     requests: BTreeMap<(SessionId, ClOrdId), u64>,
@@ -80,6 +80,9 @@ impl Record {
                     ));
                 }
             }
+            // Ids are unique within a trading day. The simulated clients retry without PossResend and with a new
+            // TransactTime, which on a later day is a new order.
+            Ok(EventData::DayEnded(_)) => accepted.clear(),
             Ok(EventData::Cancelled(cancelled)) if cancelled.reason == CancelReason::ClientGone => {
                 trace::count("order cancelled since its client was gone");
             }

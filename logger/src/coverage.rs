@@ -4,7 +4,7 @@
 //! cluster. Followers tell the two apart by comparing what the engines have executed with what the journal
 //! covers.
 
-use wire::{Nanos, Position};
+use wire::{Nanos, Position, Seq};
 
 /// The journal counts as cut off from the hot engine after this many heartbeat intervals of silence.
 const SILENT_HEARTBEATS: u64 = 3;
@@ -18,14 +18,23 @@ pub(crate) struct Intake {
     pub(crate) lag: u64,
     /// Whether the source is the engine of this process.
     pub(crate) is_local: bool,
+    /// The last command that the logger knows to be committed.
+    pub(crate) committed: Seq,
+}
+
+/// An executed command that the journal does not cover yet.
+#[derive(Clone, Copy, Debug)]
+struct Awaited {
+    executed: Position,
+    /// The number that follows the events which had been announced once the command was committed.
+    end: Option<u64>,
 }
 
 /// Tracks the last command whose events are all stored.
 #[derive(Debug)]
 pub(crate) struct Coverage {
     covered: Position,
-    /// An executed command, and the number that follows the events which had been announced by then.
-    awaited: Option<(Position, u64)>,
+    awaited: Option<Awaited>,
     hot_heard_at: Option<Nanos>,
 }
 
@@ -52,13 +61,18 @@ impl Coverage {
         intake: Intake,
     ) -> Position {
         let is_recent = |at| now.since(at).0 <= SILENT_HEARTBEATS * heartbeat_interval.0;
-        if let Some((executed, _)) = self.awaited.take_if(|(_, end)| *end <= intake.next) {
-            self.covered = executed;
-        }
-        if self.awaited.is_none() && (intake.is_local || self.hot_heard_at.is_some_and(is_recent)) {
-            match intake.lag {
-                0 => self.covered = executed,
-                lag => self.awaited = Some((executed, intake.next + lag)),
+        let has_source = intake.is_local || self.hot_heard_at.is_some_and(is_recent);
+        self.awaited.take_if(|awaited| awaited.executed.epoch != executed.epoch);
+        // The first pass may finish an earlier command, and the second then begins with `executed`.
+        for _ in 0..2 {
+            let awaited = self.awaited.get_or_insert(Awaited { executed, end: None });
+            // A gateway may have reported a command whose commit this logger has missed. A local engine has
+            // then not executed it either, and announces none of its events.
+            if awaited.end.is_none() && has_source && awaited.executed.seq <= intake.committed {
+                awaited.end = Some(intake.next + intake.lag);
+            }
+            if let Some(awaited) = self.awaited.take_if(|it| it.end.is_some_and(|end| end <= intake.next)) {
+                self.covered = awaited.executed;
             }
         }
         self.covered

@@ -311,13 +311,20 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// The state from which followers decide whether this logger speaks for the cluster.
     pub fn state_for_followers(&mut self, now: Nanos) -> LoggerState {
         let (interval, executed) = (self.settings.heartbeat_interval, self.executed);
-        let journal = self.events.as_mut().map(|events| events.state(now, interval, executed));
+        let (committed, last) = (self.committed().seq, self.frames.last());
+        let journal = self.events.as_mut().map(|events| events.state(now, interval, executed, committed));
+        // An engine may have counted the commit of the log's end, served its gateway, and died before its next
+        // heartbeat. The other engines wait for a leader before they execute those frames.
+        let executed = match committed < last.seq {
+            true => std::cmp::max_by_key(executed, last, |it| (it.epoch, it.seq)),
+            false => executed,
+        };
         LoggerState {
             voter: Voter { node: self.settings.node, incarnation: self.state.incarnation },
             promised: self.frames.promise().epoch,
             grant: self.grant.clone(),
             fence: self.fence,
-            last: self.frames.last(),
+            last,
             executed,
             journal: journal.unwrap_or(JournalState::Absent),
         }

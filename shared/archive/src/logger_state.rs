@@ -63,7 +63,7 @@ pub struct LoggerState {
     pub fence: Epoch,
     /// The end of its log.
     pub last: Position,
-    /// The last command that it knows an engine to have executed.
+    /// The last command that an engine may have executed, as far as this logger can tell.
     pub executed: Position,
     /// Its journal of events.
     pub journal: JournalState,

@@ -8,7 +8,7 @@ use std::convert::Infallible;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc::Sender;
-use wire::{Event, Frame, MAX_MESSAGE_LEN, Nanos, Outbound, Position};
+use wire::{Epoch, Event, Frame, MAX_MESSAGE_LEN, Nanos, Outbound, Position};
 
 /// How long a connection to a logger may take.
 const CONNECT: Duration = Duration::from_millis(300);
@@ -34,8 +34,8 @@ pub(crate) fn set_problem(stream: Stream, problem: Option<String>) {
 enum LogError {
     #[error(transparent)]
     Client(#[from] ClientError),
-    #[error("it ends with frame {held}, which was given up: the log here has committed {committed}")]
-    GivenUp { held: Position, committed: Position },
+    #[error("it ends with frame {held}, which was given up: the log here has continued in epoch {epoch}")]
+    GivenUp { held: Position, epoch: Epoch },
 }
 
 /// Consecutive whole messages of one stream. An empty batch is a heartbeat.
@@ -133,7 +133,7 @@ impl LocalLoggers {
             if upto.seq <= last.seq {
                 // A log never returns to an earlier epoch, so it cannot reach the copy's last frame any more.
                 if upto.epoch > last.epoch || upto.seq == last.seq && upto != *last {
-                    return Err(LogError::GivenUp { held: *last, committed: upto });
+                    return Err(LogError::GivenUp { held: *last, epoch: upto.epoch });
                 }
                 if upto == *last && !std::mem::replace(&mut is_continued, true) {
                     set_problem(Stream::Frames, None);

@@ -275,7 +275,9 @@ fn a_new_log_begins_once_the_backup_is_moved_away_and_pages_if_that_backup_retur
             std::fs::write(hosts.path("cluster.toml"), renamed).unwrap();
         }
         start_beside_backup(&mut hosts, 1);
+        hosts.stop_all();
         std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
+        hosts.start(1);
         wait::until("the status explains the wait", || {
             hosts.console("status --once").contains("mount its storage")
         });

@@ -82,16 +82,21 @@ fn a_reporter_and_a_relay_name_the_files_that_have_lost_events_and_delete_nothin
     let (mut reporter, _relay) = (start(&hosts, "reporter-1"), start(&hosts, "relay-1"));
     hosts.start_all();
     hosts.place(1, "kept", 1);
-    hosts.console("backup --to copy");
+    hosts.console("backup --to backup");
     let lost = hosts.place(1, "lost", 50).pop().unwrap();
     let copy = other_site.copy().join("log").display().to_string();
     let has_lost_order =
         |hosts: &Hosts| hosts.try_console(&format!("log dump {copy}")).is_ok_and(|log| log.contains(&lost));
     wait::until("the other site has the orders", || has_lost_order(&hosts));
-    let written = || hosts.metric("reporter-1", "lockstep_reporter_files_written").unwrap_or(0.0);
-    wait::until("the orders are reported", || written() > 0.0);
+    let written = || hosts.metric("reporter-1", "lockstep_reporter_files_written_total").unwrap_or(0.0);
+    // Open orders are not reported, but deposits are. The first write may have begun before the backup.
+    for _ in 0..2 {
+        let before = written();
+        hosts.console("deposit 1 5 USD --by anna --why test --yes");
+        wait::until("the reports are written", || written() > before);
+    }
 
-    hosts.restore_behind_followers("copy");
+    hosts.restore_behind_followers("backup");
     wait::until("the reporter ends", || reporter.0.try_wait().unwrap().is_some());
     reporter = start(&hosts, "reporter-1");
     wait::until("the reporter ends again", || reporter.0.try_wait().unwrap().is_some());

@@ -16,7 +16,8 @@ fn multicast_events(cluster: &LocalCluster) -> u64 {
     let of_engine = |engine: &NodeEntry| {
         let (_, text) = metrics::get(engine.metrics?, "/metrics").ok()?;
         let sample = metrics::samples(&text).find(|it| it.name == "lockstep_engine_multicast_events_total");
-        Some(sample.expect("every engine has the counter").value as u64)
+        // An engine that has just started serves its metrics before it has registered this one.
+        Some(sample?.value as u64)
     };
     cluster.configuration().nodes_of(Role::Engine).filter_map(of_engine).sum()
 }

@@ -26,7 +26,9 @@ pub(crate) struct Intake {
 #[derive(Clone, Copy, Debug)]
 struct Awaited {
     executed: Position,
-    /// The number that follows the events which had been announced once the command was committed.
+    /// When the command was first known to be committed while the journal had a source.
+    committed_at: Option<Nanos>,
+    /// The number that follows the events which had been announced one heartbeat interval later.
     end: Option<u64>,
 }
 
@@ -63,18 +65,21 @@ impl Coverage {
         let is_recent = |at| now.since(at).0 <= SILENT_HEARTBEATS * heartbeat_interval.0;
         let has_source = intake.is_local || self.hot_heard_at.is_some_and(is_recent);
         self.awaited.take_if(|awaited| awaited.executed.epoch != executed.epoch);
-        // The first pass may finish an earlier command, and the second then begins with `executed`.
-        for _ in 0..2 {
-            let awaited = self.awaited.get_or_insert(Awaited { executed, end: None });
-            // A gateway may have reported a command whose commit this logger has missed. A local engine has
-            // then not executed it either, and announces none of its events.
-            if awaited.end.is_none() && has_source && awaited.executed.seq <= intake.committed {
+        if let Some(awaited) = &mut self.awaited {
+            // An engine that has just begun to publish needs a moment to announce its events.
+            let is_announced = awaited.committed_at.is_some_and(|at| now.since(at) >= heartbeat_interval);
+            if awaited.end.is_none() && has_source && is_announced {
                 awaited.end = Some(intake.next + intake.lag);
             }
-            if let Some(awaited) = self.awaited.take_if(|it| it.end.is_some_and(|end| end <= intake.next)) {
-                self.covered = awaited.executed;
-            }
         }
+        if let Some(awaited) = self.awaited.take_if(|it| it.end.is_some_and(|end| end <= intake.next)) {
+            self.covered = awaited.executed;
+        }
+        let awaited = self.awaited.get_or_insert(Awaited { executed, committed_at: None, end: None });
+        // A gateway may have reported a command whose commit this logger has missed. A local engine has then not
+        // executed it either, and announces none of its events.
+        let is_committed = has_source && awaited.executed.seq <= intake.committed;
+        awaited.committed_at = awaited.committed_at.or(Some(now)).filter(|_| is_committed);
         self.covered
     }
 

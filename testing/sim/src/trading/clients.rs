@@ -27,6 +27,8 @@ const MAX_IN_FLIGHT: usize = 24;
 /// A client without an answer for so long logs out and on again, in case the connection is dead.
 const ANSWER_TIMEOUT: Nanos = Nanos::from_millis(1_500);
 
+/// Longer pauses between requests could add up to more than the time that a run allows after the repair.
+const MAX_PAUSE: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// How soon a refused request is tried again.
 const RETRY_DELAY: Nanos = Nanos::from_millis(20);
 
@@ -312,7 +314,7 @@ impl Client {
         while self.requests_left > 0 && now >= self.next_request_at && self.pending.len() < MAX_IN_FLIGHT {
             self.requests_left -= 1;
             let earliest = self.next_request_at.0.max(now.0.saturating_sub(self.think_time.0 * 4));
-            self.next_request_at = Nanos(earliest + self.random.tailed(self.think_time).0);
+            self.next_request_at = Nanos(earliest + self.random.tailed(self.think_time).min(MAX_PAUSE).0);
             let name = self.new_request(now);
             self.send_request(now, &name);
         }

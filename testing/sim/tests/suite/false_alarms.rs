@@ -59,6 +59,13 @@ fn count(outcome: &Outcome, what: &str) -> u64 {
     outcome.counts.get(what).copied().unwrap_or(0)
 }
 
+/// A false alarm voids no event. Only a new epoch may, which another fault of the plan can cause.
+fn assert_no_needless_rebuild(seed: u64, outcome: &Outcome) {
+    if count(outcome, "epoch for other loggers") == 0 {
+        assert_eq!(count(outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
+    }
+}
+
 fn noticed(outcome: &Outcome) -> [(&'static str, u64); 3] {
     NOTICED_BY_CLIENTS.map(|what| (what, count(outcome, what)))
 }
@@ -81,7 +88,7 @@ fn hundreds_of_false_alarms_end_by_themselves_and_clients_notice_nothing() {
         let outcome = run(seed, Some(LOSS_PER_MILLE), BACKOFF);
         let takeovers = count(&outcome, "successor took over");
         assert!(takeovers <= most, "seed {seed}: {takeovers} false alarms, and the back-off allows {most}");
-        assert_eq!(count(&outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
+        assert_no_needless_rebuild(seed, &outcome);
         alarms += takeovers;
         if OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0) {
             let calm = run(seed, None, BACKOFF);
@@ -99,7 +106,7 @@ fn without_a_back_off_the_false_alarms_go_on_and_clients_notice_nothing() {
     let (mut alarms, mut alone) = (0, 0);
     for seed in 0..RUNS / 3 {
         let outcome = run(seed, Some(LOSS_PER_MILLE), 1);
-        assert_eq!(count(&outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
+        assert_no_needless_rebuild(seed, &outcome);
         alarms += count(&outcome, "successor took over");
         if OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0) {
             assert_eq!(noticed(&outcome), noticed(&run(seed, None, 1)), "seed {seed}");

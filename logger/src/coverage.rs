@@ -8,6 +8,9 @@ use wire::{Nanos, Position, Seq};
 
 /// The journal counts as cut off from the hot engine after this many heartbeat intervals of silence.
 const SILENT_HEARTBEATS: u64 = 3;
+/// The longest time allowed for an announcement of events or of a commit to arrive. It does not grow with the
+/// cluster's timeouts, because followers must be confirmed within two seconds.
+pub(crate) const MAX_ANNOUNCEMENT_DELAY: Nanos = Nanos::from_millis(50);
 
 /// The state of the event journal's source at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +31,7 @@ struct Awaited {
     executed: Position,
     /// When the command was first known to be committed while the journal had a source.
     committed_at: Option<Nanos>,
-    /// The number that follows the events which had been announced one heartbeat interval later.
+    /// The number that follows the events which had been announced a moment later.
     end: Option<u64>,
 }
 
@@ -67,7 +70,8 @@ impl Coverage {
         self.awaited.take_if(|awaited| awaited.executed.epoch != executed.epoch);
         if let Some(awaited) = &mut self.awaited {
             // An engine that has just begun to publish needs a moment to announce its events.
-            let is_announced = awaited.committed_at.is_some_and(|at| now.since(at) >= heartbeat_interval);
+            let delay = heartbeat_interval.min(MAX_ANNOUNCEMENT_DELAY);
+            let is_announced = awaited.committed_at.is_some_and(|at| now.since(at) >= delay);
             if awaited.end.is_none() && has_source && is_announced {
                 awaited.end = Some(intake.next + intake.lag);
             }

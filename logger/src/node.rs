@@ -181,6 +181,8 @@ pub struct LoggerNode<T: Transport, L, V> {
     grant: Option<Grant>,
     fence: Epoch,
     executed: Position,
+    /// The commit index in the last state for followers, and since when it has had that value.
+    commit_seen: (Seq, Nanos),
 }
 
 /// Another process that is running with this logger's node id.
@@ -289,6 +291,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             grant: None,
             fence: Epoch(0),
             executed: Position::GENESIS,
+            commit_seen: (Seq(0), Nanos(0)),
         })
     }
 
@@ -315,7 +318,14 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         let journal = self.events.as_mut().map(|events| events.state(now, interval, executed, committed));
         // An engine may have counted the commit of the log's end, served its gateway, and died before its next
         // heartbeat. The other engines wait for a leader before they execute those frames.
-        let executed = match committed < last.seq {
+        // While commits advance, the heartbeats must do, because an engine confirms the log's end only with its
+        // next one, which can be seconds away.
+        if committed != self.commit_seen.0 {
+            self.commit_seen = (committed, now);
+        }
+        let is_stalled =
+            now.since(self.commit_seen.1) >= interval.min(crate::coverage::MAX_ANNOUNCEMENT_DELAY);
+        let executed = match committed < last.seq && is_stalled {
             true => std::cmp::max_by_key(executed, last, |it| (it.epoch, it.seq)),
             false => executed,
         };

@@ -80,8 +80,8 @@ impl Coverage {
             self.covered = awaited.executed;
         }
         let awaited = self.awaited.get_or_insert(Awaited { executed, committed_at: None, end: None });
-        // A gateway may have reported a command whose commit this logger has missed. A local engine has then not
-        // executed it either, and announces none of its events.
+        // Wait until this logger's commit index reaches the command. Before that, the engine in this process may
+        // not have executed it, so the journal would show no lag although clients already have its reports.
         let is_committed = has_source && awaited.executed.seq <= intake.committed;
         awaited.committed_at = awaited.committed_at.or(Some(now)).filter(|_| is_committed);
         self.covered

@@ -60,8 +60,8 @@ impl Surveyor {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks all loggers anew, and decides whether `logger` may be read. Its answer must be a new one, because
-    /// connecting to a logger that has just frozen would block the follower for seconds.
+    /// Requests every logger's state, and decides whether the follower may read `logger`. A cached response from
+    /// `logger` is not used, because connecting to one that has frozen since would block for seconds.
     pub(crate) fn admit(&self, logger: SocketAddr) -> Result<Epoch, Objection> {
         let (clock, mut state) = (self.0.clock, self.lock());
         let began = clock.now();

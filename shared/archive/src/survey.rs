@@ -173,7 +173,8 @@ impl Survey {
     /// Whether the follower should go on reading a logger that was admitted with `epoch`.
     #[must_use]
     pub fn keeps(&self, now: Nanos, logger: SocketAddr, epoch: Epoch) -> bool {
-        // A journal may be truncated when its epoch changes, so events that are still on their way are suspect.
+        // A logger may truncate its journal when the epoch changes. The follower must then reconnect, because
+        // the old connection can still deliver truncated events.
         self.admit(now, logger) == Ok(epoch) && !self.has_better_source(now, logger)
     }
 
@@ -188,7 +189,8 @@ impl Survey {
         self.current_as_of.filter(|_| !is_fenced)
     }
 
-    /// Whether the follower has had more events than the cluster for longer than a journal may lag.
+    /// Whether the follower's last event has been beyond the end of every responding logger's journal for
+    /// `max_age`. A shorter time proves nothing, because the journals may only be lagging.
     #[must_use]
     pub fn is_ahead(&self, now: Nanos) -> bool {
         self.ahead_since.is_some_and(|since| now.since(since) >= self.max_age)

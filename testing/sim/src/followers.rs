@@ -45,8 +45,8 @@ struct Milestone {
 
 #[derive(Clone, Debug)]
 struct SimFollower {
-    /// The logger whose host, and so whose broken links, the follower shares. With `None` it reaches every
-    /// logger, even one that hears no other node.
+    /// The logger on whose host the follower runs, so that a partition cuts off both together. With `None`, the
+    /// follower reaches every logger, even one that is partitioned from the rest of the cluster.
     beside: Option<usize>,
     survey: Survey,
     applied: EventId,

@@ -54,6 +54,8 @@ pub struct Settings {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
     Account(String),
+    /// An account's new status.
+    Status(String, wallet::Status),
     Transfer(Box<wallet::Transfer>),
     /// The wallet has lost everything after this position of its log.
     WalletRestored(usize),
@@ -77,6 +79,7 @@ impl State {
     fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Account(account) => self.ledger.open(account),
+            Entry::Status(account, status) => self.ledger.set_status(account, status),
             Entry::Transfer(transfer) => self.ledger.apply(*transfer),
             Entry::WalletRestored(position) => self.ledger.restore(position),
             Entry::Provider(changes) => changes.into_iter().for_each(|change| self.provider.apply(change)),

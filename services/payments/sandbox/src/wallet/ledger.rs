@@ -10,6 +10,16 @@ pub(super) fn has_overdraft(account: &str) -> bool {
     account.starts_with("clearing-") || (account.starts_with("payments-") && account != "payments-held")
 }
 
+/// What an account may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Status {
+    Open,
+    ReceiveOnly,
+    Frozen,
+    Closed,
+}
+
 /// The state of a hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Hold {
@@ -151,12 +161,15 @@ pub(super) struct Step {
 #[derive(Debug)]
 enum Change {
     Account(String),
+    Status(String, Status),
     Transfer(Box<Transfer>),
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(super) accounts: BTreeSet<String>,
+    /// The accounts whose status was ever changed.
+    statuses: BTreeMap<String, Status>,
     pub(super) transfers: BTreeMap<String, Transfer>,
     /// The balances, keyed by account and currency.
     balances: BTreeMap<(String, String), Funds>,
@@ -180,12 +193,22 @@ impl Ledger {
         }
     }
 
+    pub(crate) fn set_status(&mut self, account: String, status: Status) {
+        self.statuses.insert(account.clone(), status);
+        self.changes.push((self.log.len(), Change::Status(account, status)));
+    }
+
+    pub(super) fn status(&self, account: &str) -> Status {
+        self.statuses.get(account).copied().unwrap_or(Status::Open)
+    }
+
     /// Loses everything after a log position, as a cluster does that is restored from a backup.
     pub(crate) fn restore(&mut self, position: usize) {
         let Self { changes, mut restores, .. } = std::mem::take(self);
         for (_, change) in changes.into_iter().take_while(|(length, _)| *length <= position) {
             match change {
                 Change::Account(account) => self.open(account),
+                Change::Status(account, status) => self.set_status(account, status),
                 Change::Transfer(transfer) => self.apply(*transfer),
             }
         }
@@ -273,6 +296,15 @@ impl Ledger {
         let parts = transfer.parts();
         if parts.iter().any(|(account, _)| !self.accounts.contains(account)) {
             return Some("unknownAccount");
+        }
+        let barred = |(account, amount): &(String, Amount)| match self.status(account) {
+            Status::Closed => Some("accountClosed"),
+            Status::Frozen => Some("accountFrozen"),
+            Status::ReceiveOnly if amount.is_negative() => Some("accountFrozen"),
+            Status::Open | Status::ReceiveOnly => None,
+        };
+        if let Some(code) = parts.iter().find_map(barred) {
+            return Some(code);
         }
         let lacks = |(account, amount): &(String, Amount)| {
             amount.is_negative()

@@ -3,7 +3,7 @@
 
 mod ledger;
 
-pub(super) use ledger::{Ledger, Transfer};
+pub(super) use ledger::{Ledger, Status, Transfer};
 
 use super::{Entry, Sandbox};
 use axum::Router;
@@ -31,6 +31,7 @@ pub(super) fn router() -> Router<Sandbox> {
     Router::new()
         .route("/v1/wallet/accounts", post(open_account))
         .route("/v1/wallet/accounts/{account}", get(show_account))
+        .route("/v1/wallet/accounts/{account}/status", post(set_status))
         .route("/v1/wallet/balance_transfer", post(transfer))
         .route("/v1/wallet/transfers", post(transfer_legs))
         .route("/v1/wallet/transfers/{id}", get(show_transfer).delete(block))
@@ -48,6 +49,25 @@ async fn open_account(State(sandbox): State<Sandbox>, body: String) -> Response 
     };
     sandbox.lock().record(Entry::Account(account.to_owned()));
     answer(&json!({"account": account}))
+}
+
+/// Changes an account's status. Closing is final, and needs an empty account.
+async fn set_status(State(sandbox): State<Sandbox>, Path(account): Path<String>, body: String) -> Response {
+    let status = serde_json::from_str::<Value>(&body).and_then(|body| Status::deserialize(&body["status"]));
+    let Ok(status) = status else { return problem(StatusCode::BAD_REQUEST, "invalidField") };
+    let mut state = sandbox.lock();
+    let is_empty = |funds: &Funds| funds.available.is_zero() && funds.withheld.is_zero();
+    if !state.ledger.accounts.contains(&account) {
+        return problem(StatusCode::NOT_FOUND, "unknownAccount");
+    }
+    if status != Status::Closed && state.ledger.status(&account) == Status::Closed {
+        return problem(StatusCode::UNPROCESSABLE_ENTITY, "accountClosed");
+    }
+    if status == Status::Closed && !state.ledger.funds(&account, None).values().all(is_empty) {
+        return problem(StatusCode::UNPROCESSABLE_ENTITY, "accountNotEmpty");
+    }
+    state.record(Entry::Status(account.clone(), status));
+    answer(&json!({"account": account, "status": status}))
 }
 
 type Query = BTreeMap<String, String>;
@@ -76,7 +96,7 @@ async fn show_account(
     let balance = |(code, funds): (&str, Funds)| json!({"currency": code, "available": text_of(funds.available, code), "withheld": text_of(funds.withheld, code)});
     let funds = state.ledger.funds(&account, number_in(&query_of(query.as_deref()), "seq"));
     answer(&json!({
-        "account": account, "number": number, "status": "open", "overdraft": has_overdraft(&account),
+        "account": account, "number": number, "status": state.ledger.status(&account), "overdraft": has_overdraft(&account),
         "balances": funds.into_iter().map(balance).collect::<Value>(),
     }))
 }

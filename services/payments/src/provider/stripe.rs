@@ -29,20 +29,50 @@ const VERSION: &str = "2024-11-20.acacia";
 const CLOCK_DIFFERENCE: i64 = 300;
 /// The metadata key that identifies which installation created an object.
 const MARK: &str = "lockstep_installation";
-/// Event types that move money on an existing object. Listing objects by creation time would miss these
-/// changes.
-const LATE_EVENTS: [&str; 10] = [
-    "checkout.session.completed",
-    "checkout.session.async_payment_succeeded",
-    "refund.updated",
-    "refund.failed",
-    "charge.refund.updated",
-    "payout.failed",
-    "transfer.reversed",
-    "charge.dispute.funds_withdrawn",
-    "charge.dispute.funds_reinstated",
-    "charge.dispute.closed",
+/// The events that the service handles: the prefix of their types, what they are about, and the endings of those that
+/// change an existing object. Listing objects by creation time misses such changes, so they are polled as events.
+const EVENTS: [(&str, Subject, &[&str]); 7] = [
+    (
+        "checkout.session.",
+        Subject::Session,
+        &["completed", "async_payment_succeeded", "async_payment_failed", "expired"],
+    ),
+    ("refund.", Subject::Refund, &["updated", "failed"]),
+    ("charge.refund.", Subject::Refund, &["updated"]),
+    ("payout.", Subject::PayOut, &["paid", "failed", "canceled", "updated"]),
+    ("transfer.", Subject::PayOut, &["reversed", "updated"]),
+    ("charge.dispute.", Subject::Dispute, &["updated", "closed", "funds_withdrawn", "funds_reinstated"]),
+    ("account.", Subject::Account, &["updated"]),
 ];
+
+/// The kind of object in an event.
+#[derive(Clone, Copy, Debug)]
+enum Subject {
+    Session,
+    Refund,
+    PayOut,
+    Dispute,
+    Account,
+}
+
+impl Subject {
+    /// Returns `None` for an event type that the service does not handle. `listed` is our own ending, for an object from
+    /// a list.
+    fn of(kind: &str) -> Option<Self> {
+        EVENTS.iter().find_map(|(prefix, subject, changes)| {
+            let ending = kind.strip_prefix(prefix)?;
+            (matches!(ending, "created" | "listed") || changes.contains(&ending)).then_some(*subject)
+        })
+    }
+}
+
+/// The types of all handled events that change an existing object.
+fn late_events() -> Vec<String> {
+    EVENTS
+        .iter()
+        .flat_map(|(prefix, _, changes)| changes.iter().map(move |ending| format!("{prefix}{ending}")))
+        .collect()
+}
 
 /// The Stripe implementation of [`Provider`], for one installation of the service.
 #[derive(Clone)]
@@ -145,27 +175,26 @@ impl Stripe {
     fn event_of(&self, event: &Value, id: String) -> Option<Event> {
         let (kind, object) = (text(event, "type").unwrap_or_default(), event.get("data")?.get("object")?);
         let mut read = Event { id, checkout: None, input: None, report: None };
-        if kind.starts_with("account.") {
-            read.report = accounts::report(self, object).map(Report::Account);
-        } else if text(event, "account").is_some() {
+        match Subject::of(kind) {
+            Some(Subject::Account) => read.report = accounts::report(self, object).map(Report::Account),
             // Ignore activity inside a connected account: it does not involve the platform's money.
-        } else if kind.starts_with("refund.") || kind.starts_with("charge.refund.") {
-            read.report = refunds::report(object).map(Report::Refund);
-        } else if kind.starts_with("payout.") || kind.starts_with("transfer.") {
-            read.report = pay_outs::report(self, object).map(Report::PayOut);
-        } else if kind.starts_with("charge.dispute.") {
-            read.report = disputes::report(object).map(Report::Dispute);
-        } else {
-            read.checkout = sessions::checkout_of(object).map(str::to_owned);
-            let page = sessions::report(self, object).filter(|_| kind.starts_with("checkout.session."));
-            read.input = page
-                .map(|page| match kind {
-                    "checkout.session.async_payment_failed" => {
-                        SessionReport { state: SessionState::Expired, ..page }
-                    }
-                    _ => page,
-                })
-                .map(Input::Session);
+            _ if text(event, "account").is_some() => {}
+            Some(Subject::Refund) => read.report = refunds::report(object).map(Report::Refund),
+            Some(Subject::PayOut) => read.report = pay_outs::report(self, object).map(Report::PayOut),
+            Some(Subject::Dispute) => read.report = disputes::report(object).map(Report::Dispute),
+            Some(Subject::Session) => {
+                read.checkout = sessions::checkout_of(object).map(str::to_owned);
+                read.input = sessions::report(self, object)
+                    .map(|page| match kind {
+                        "checkout.session.async_payment_failed" => {
+                            SessionReport { state: SessionState::Expired, ..page }
+                        }
+                        _ => page,
+                    })
+                    .map(Input::Session);
+            }
+            // Other events, such as those about charges, are only stored with their checkout.
+            None => read.checkout = sessions::checkout_of(object).map(str::to_owned),
         }
         Some(read)
     }
@@ -265,10 +294,10 @@ impl Provider for Stripe {
     }
 
     fn sweep(&self, listing: Listing, since: Time, after: Option<&str>) -> Request {
-        let since = created_since(since);
+        let (since, late_events) = (created_since(since), late_events());
         let mut filter = vec![("created[gte]", since.as_str())];
         if listing == Listing::Events {
-            filter.extend(LATE_EVENTS.map(|kind| ("types[]", kind)));
+            filter.extend(late_events.iter().map(|kind| ("types[]", kind.as_str())));
         }
         list(describe(listing).0, &filter, after)
     }
@@ -315,5 +344,17 @@ impl Provider for Stripe {
 
     fn account_answer(&self, action: AccountAction<'_>, response: &Reply) -> AccountAnswer {
         accounts::answer(self, action, response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_handled_change_is_polled_within_stripes_limit_of_twenty_types() {
+        let types = late_events();
+        assert!(types.len() <= 20 && types.iter().all(|kind| Subject::of(kind).is_some()));
+        assert!(types.iter().any(|kind| kind == "charge.dispute.updated"));
     }
 }

@@ -58,9 +58,10 @@ impl EventSources {
         }
     }
 
-    /// Whether `engine` is the hot engine.
-    pub(crate) fn is_hot(&self, engine: NodeId) -> bool {
-        self.hot.is_some_and(|hot| hot.engine == engine)
+    /// Whether the process `token` of `engine` is the hot engine. A restarted engine publishes nothing until it is chosen
+    /// again, although the last announcement still names its node.
+    pub(crate) fn is_hot(&self, engine: NodeId, token: u64) -> bool {
+        self.hot.is_some_and(|hot| (hot.engine, hot.token) == (engine, token))
     }
 
     /// Sets whether retransmit requests also go to engines that are not hot. Returns whether the setting

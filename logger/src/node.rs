@@ -458,7 +458,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
                 Message::Granted(grant) => self.handle_granted(grant)?,
-                Message::Heartbeat(heartbeat) => self.handle_engine_heartbeat(now, from, heartbeat.position),
+                Message::Heartbeat(heartbeat) => self.handle_engine_heartbeat(now, from, &heartbeat),
                 other => self.events.iter_mut().for_each(|events| events.handle_message(&other)),
             }
         }
@@ -556,9 +556,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    fn handle_engine_heartbeat(&mut self, now: Nanos, engine: NodeId, executed: Position) {
-        self.executed = std::cmp::max_by_key(self.executed, executed, |it| (it.epoch, it.seq));
-        self.events.iter_mut().for_each(|events| events.handle_engine_heartbeat(now, engine, executed));
+    fn handle_engine_heartbeat(&mut self, now: Nanos, engine: NodeId, heartbeat: &NodeHeartbeat) {
+        self.executed = std::cmp::max_by_key(self.executed, heartbeat.position, |it| (it.epoch, it.seq));
+        self.events.iter_mut().for_each(|events| events.handle_engine_heartbeat(now, engine, heartbeat));
     }
 
     /// Gives up the current incarnation (voting identity), so that the logger stops promising and

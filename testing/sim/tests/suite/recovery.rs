@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 #[test]
 fn nothing_that_the_survivors_acknowledge_after_a_recovery_is_lost() {
     let mut happened = BTreeSet::new();
-    // In the last two, a gateway fetches reports just as the abandoned logger becomes reachable.
-    for seed in (0..30).chain([136, 462]) {
+    // In seeds 136 and 462, a gateway fetches reports just as the abandoned logger becomes reachable. In 943, the hot engine
+    // restarts while the supervisors are down, so nobody sends the events that a journal lacks.
+    for seed in (0..30).chain([136, 462, 943]) {
         let outcome = run_plan(Plan::with_recovery(seed), false);
         assert_eq!(outcome.violation, None, "seed {seed}");
         happened.extend(outcome.counts.into_keys());

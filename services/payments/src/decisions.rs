@@ -7,6 +7,7 @@ use crate::database::{Connection, checkouts, debtors, disputes};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
 use crate::executor::flows::story_of;
+use crate::executor::{BANK, FEES, is_own_account};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 use anyhow::{Context, bail, ensure};
@@ -83,28 +84,55 @@ pub(crate) fn dispute(
     record(connection, &story_of::<Dispute>(id), author, &what, now)
 }
 
-/// Releases `amount` of an order's held money, or the rest. `name` makes a repetition harmless.
+/// What staff want to release.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReleaseRequest<'a> {
+    pub(crate) order: &'a str,
+    /// The release's name, which makes a repetition harmless. The default is the next free one.
+    pub(crate) name: Option<&'a str>,
+    /// The default is the rest.
+    pub(crate) amount: Option<&'a str>,
+    /// The account that gets the money of a seller who cannot receive it.
+    pub(crate) recipient: Option<&'a str>,
+}
+
+/// Releases an order's held money.
 pub(crate) fn release(
     connection: &mut Connection,
-    [order, name]: [&str; 2],
-    amount: Option<&str>,
+    ReleaseRequest { order, name, amount, recipient }: ReleaseRequest<'_>,
     author: &Author,
     clearing: &str,
     now: Time,
 ) -> anyhow::Result<()> {
-    let id = checkouts::of_order(connection, order)?.unwrap_or_default();
-    let before = checkouts::load(connection, &id)?
-        .with_context(|| format!("there is no order with the id {order:?}"))?;
+    let unknown = || format!("there is no order with the id {order:?}");
+    let id = checkouts::of_order(connection, order)?.with_context(unknown)?;
+    let before = checkouts::load(connection, &id)?.with_context(unknown)?;
     let (mut after, currency) = (before.clone(), before.currency);
     let amount = amount.map(|text| amount_of("the amount", text, currency, before.total())).transpose()?;
     ensure!(amount.is_none_or(|amount| amount > Amount::ZERO), "the amount must be above zero");
-    if !after.request_release(name, order, amount, now)? {
+    // An order whose money the policy holds back has no releases yet.
+    let next_name = after.hold_mut(order).cloned().unwrap_or_default().next_name("staff");
+    let (name, recipient) = (name.unwrap_or(&next_name), recipient.map(str::trim));
+    let is_new = match recipient {
+        None => after.request_release(name, order, amount, now)?,
+        Some(account) => {
+            let is_allowed =
+                [FEES, BANK].contains(&account) || !(account.is_empty() || is_own_account(account));
+            ensure!(
+                is_allowed,
+                "the recipient must be {FEES}, {BANK}, or an account that is not the service's"
+            );
+            after.redirect_release([name, order, account], amount, now)?
+        }
+    };
+    if !is_new {
         return Ok(());
     }
     checkouts::store(connection, &before, &after, clearing, now)?;
     let what =
         amount.map_or("the rest".to_owned(), |amount| format!("{} {currency}", amount.to_text(currency)));
-    record(connection, &id, author, &format!("releases {what} of the order {order}"), now)
+    let to = recipient.map_or_else(String::new, |account| format!(" to {account}"));
+    record(connection, &id, author, &format!("releases {what} of the order {order}{to}"), now)
 }
 
 /// Requests a write-off of `amount`, or of the whole debt if none is given. Returns the formatted amount and

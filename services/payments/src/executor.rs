@@ -34,6 +34,7 @@ pub(crate) use events::replay_pages;
 pub use events::{apply, receive};
 use flows::House;
 pub use held::HELD;
+pub(crate) use held::{marker, place_marker};
 use http_common::client::HttpClient;
 use leases::LEASE;
 use node::Shutdown;

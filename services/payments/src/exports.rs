@@ -2,6 +2,7 @@
 //! chunk, so a whole file is never held in memory.
 
 use crate::bookings::{Booking, BookingStatus};
+use crate::database::held_money::{self, HeldMoney};
 use crate::database::mismatches::{self, StoredMismatch};
 use crate::database::movements::{self, Kind, Movement};
 use crate::database::search::Search;
@@ -111,6 +112,28 @@ pub(crate) fn bookings() -> impl FnMut(&mut Connection) -> Part + Send + 'static
             Cell::text(&booking.author.reason),
             optional_id(booking.reverses.as_ref()),
             Cell::text(booking.rejection.as_deref().unwrap_or_default()),
+        ]
+    })
+}
+
+/// The money in `payments-held`, by order. It is read at once, so that it sums to one balance of that account.
+pub(crate) fn held() -> impl FnMut(&mut Connection) -> Part + Send + 'static {
+    const COLUMNS: [&str; 7] =
+        ["seller_account", "payment_order_id", "checkout_id", "amount", "reserved", "currency", "held_until"];
+    let read = |connection: &mut Connection, last: Option<&HeldMoney>| match last {
+        None => held_money::list(connection),
+        Some(_) => Ok(Vec::new()),
+    };
+    file(&COLUMNS, read, |held| {
+        let (order, seller) = held.order.clone().unzip();
+        vec![
+            optional_id(seller.as_ref()),
+            optional_id(order.as_ref()),
+            Cell::id(&held.checkout),
+            Cell::amount(held.amount, held.currency),
+            Cell::amount(held.reserved, held.currency),
+            Cell::text(held.currency.code()),
+            held.until.map_or_else(Cell::default, |until| Cell::text(until.to_string())),
         ]
     })
 }

@@ -172,9 +172,12 @@ pub(crate) fn decide(
             before.is_decided() || !disputes::is_disputed(connection, id)?,
             "the buyer's bank has taken the money back, so it cannot be refunded: correct the seller's account and resend"
         );
+        if let Some(advice) = before.refused_release().filter(|_| before.stopped.is_none()) {
+            anyhow::bail!("a release cannot be given up: {advice}");
+        }
         checkout.give_up(now)?;
     } else {
-        checkout.resume(now);
+        checkout.resend(now);
     }
     checkouts::store(connection, &before, &checkout, clearing, now)?;
     events::publish(connection, &before, &checkout, now)?;

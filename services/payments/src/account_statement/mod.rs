@@ -144,6 +144,7 @@ impl Side<'_> {
             ("returned-commission" | "returned-held", _) if is_gross => "returned_refund",
             (_, HELD) if self.amount.is_negative() => "held",
             (_, HELD) => "released",
+            ("hold-release", _) => "manual_booking",
             (_, DEBTS) if self.amount.is_negative() => "debt_repayment",
             (_, DEBTS) => "debt",
             _ if entry.ends_with("commission") => "commission",

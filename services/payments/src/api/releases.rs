@@ -36,7 +36,9 @@ async fn create(
         let (mut checkout, currency) = (before.clone(), before.currency);
         let amount = amount.map(|amount| payable(&amount.0, currency)).transpose()?;
         let is_new = checkout.request_release(&id, &order, amount, now).map_err(|error| match error {
-            ReleaseError::NotHeld => Problem::rejected("notHeld", "payment_order_id", error.to_string()),
+            ReleaseError::NotHeld | ReleaseError::NotRefused => {
+                Problem::rejected("notHeld", "payment_order_id", error.to_string())
+            }
             ReleaseError::NotPaid => Problem::rejected("notPaid", "payment_order_id", error.to_string()),
             ReleaseError::NameUsed => Problem::rejected("releaseExists", "release_id", error.to_string()),
             ReleaseError::TooMuch { left } => Problem::rejected(

@@ -4,9 +4,11 @@
 use super::Booking;
 use crate::books::{self, Cause, Operation};
 use crate::database::statements::{self, OpenPosting};
-use crate::database::{Connection, DatabaseError, advances, bookings, wallet_operations};
+use crate::database::wallet_operations::{self, Attempt};
+use crate::database::{Connection, DatabaseError, advances, bookings, ledger_entries};
 use crate::executor::{App, CONVERSIONS};
-use crate::wallet::{HttpWallet, Transfer, WalletAnswer};
+use crate::time::Time;
+use crate::wallet::{HttpWallet, OperationKind, Transfer, WalletAnswer};
 
 /// What the wallet has done with a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,15 +62,40 @@ async fn ask(wallet: &HttpWallet, transfer: &Transfer) -> Result<Outcome, String
     })
 }
 
+/// Decides whether an entry is still to be sent, and records the attempt in the same transaction. The caller has read the
+/// entry earlier, and another instance may since have confirmed it or paid it from an advance.
+fn claim(
+    connection: &mut Connection,
+    OpenPosting { transfer, cause }: &OpenPosting,
+    is_in_wallet: bool,
+    now: Time,
+) -> Result<Option<Attempt>, DatabaseError> {
+    let id = &transfer.transaction_id;
+    let may_be_sent = |connection: &mut Connection| {
+        Ok(is_in_wallet || wallet_operations::load(connection, id, OperationKind::Transfer)?.is_some())
+    };
+    let is_replaced =
+        *cause == Cause::Reconciliation && advances::use_up(connection, transfer, may_be_sent, now)?;
+    if is_replaced || !ledger_entries::is_open(connection, id)? {
+        return Ok(None);
+    }
+    wallet_operations::plan(connection, &Operation::transfer(id.clone(), cause.clone()), now).map(Some)
+}
+
 /// Sends one transfer and stores the outcome. The inner result is `Err` if the wallet did not respond.
-async fn send(
-    app: &App,
-    OpenPosting { transfer, cause }: OpenPosting,
-) -> Result<Result<(), String>, DatabaseError> {
-    let (wallet, now) = (app.wallet_for(&cause), app.now());
-    let operation = Operation::transfer(transfer.transaction_id.clone(), cause);
-    let planned = operation.clone();
-    app.database.run(move |connection| wallet_operations::plan(connection, &planned, now)).await?;
+async fn send(app: &App, posting: OpenPosting) -> Result<Result<(), String>, DatabaseError> {
+    let (wallet, transfer) = (app.wallet_for(&posting.cause), posting.transfer.clone());
+    // Releases up to 0.4.0 recorded no attempts, so only the wallet knows whether one of them has sent the entry.
+    let is_in_wallet = match posting.cause {
+        Cause::Reconciliation => match app.wallet.find(&transfer.transaction_id).await {
+            Ok(known) => known.is_some(),
+            Err(answer) => return Ok(Err(answer.reason)),
+        },
+        _ => false,
+    };
+    let now = app.now();
+    let claimed = app.database.run(move |connection| claim(connection, &posting, is_in_wallet, now)).await?;
+    let Some(attempt) = claimed else { return Ok(Ok(())) };
     let outcome = match ask(&wallet, &transfer).await {
         Ok(outcome) => outcome,
         Err(reason) => return Ok(Err(format!("{}: {reason}", transfer.transaction_id))),
@@ -79,7 +106,8 @@ async fn send(
     let now = app.now();
     let store = move |connection: &mut Connection| {
         bookings::finish(connection, &transfer, &outcome, now)?;
-        wallet_operations::answer(connection, &operation, now)
+        // `finish` is idempotent, so a stale outcome does no harm.
+        wallet_operations::answer(connection, &attempt, now).map(drop)
     };
     app.database.run(store).await.map(Ok)
 }
@@ -98,27 +126,6 @@ pub(crate) async fn send_now(app: &App, booking: Booking) -> Result<Booking, Dat
     app.database.run(move |connection| Ok(bookings::load(connection, booking.id())?.unwrap_or(booking))).await
 }
 
-/// Pays a reconciliation's entry from what was booked before a restore, if anything was. Returns whether the
-/// entry has been replaced by its rest.
-async fn use_advance(app: &App, transfer: &Transfer) -> Result<bool, String> {
-    let wanted = transfer.clone();
-    let look = move |connection: &mut Connection| {
-        Ok::<_, DatabaseError>((
-            advances::has_id(connection, &wanted.transaction_id)?,
-            advances::covers(connection, &wanted)?,
-        ))
-    };
-    let (is_in_advance, is_covered) = app.database.run(look).await.map_err(|error| error.to_string())?;
-    // An entry that the wallet has executed under its own id only needs to be confirmed.
-    let is_unsent = async || app.wallet.find(&transfer.transaction_id).await.map(|known| known.is_none());
-    if !(is_in_advance || is_covered && is_unsent().await.map_err(|answer| answer.reason)?) {
-        return Ok(false);
-    }
-    let (transfer, now) = (transfer.clone(), app.now());
-    let used = app.database.run(move |connection| advances::use_up(connection, &transfer, now)).await;
-    used.map(|()| true).map_err(|error| error.to_string())
-}
-
 /// Sends the entries that the wallet has not confirmed, the oldest first. A rejected one does not hold up the
 /// others. Returns how many it has looked at.
 pub(crate) async fn send_open(app: &App) -> Result<usize, String> {
@@ -132,9 +139,7 @@ pub(crate) async fn send_open(app: &App) -> Result<usize, String> {
     let postings = open(books::differences(app).await?.is_empty()).await?;
     let count = postings.len();
     for posting in postings {
-        if posting.cause != Cause::Reconciliation || !use_advance(app, &posting.transfer).await? {
-            send(app, posting).await.map_err(|error| error.to_string())??;
-        }
+        send(app, posting).await.map_err(|error| error.to_string())??;
     }
     Ok(count)
 }

@@ -1,5 +1,6 @@
 //! Takes what a restored database has forgotten from the causes that the wallet has stored. This covers what
-//! the provider's records cannot explain: the decisions of staff, the releases of holds, and the bookings of reconciliations.
+//! the provider's records cannot explain: the decisions of staff, the releases of holds, the loans of a repair,
+//! and the bookings of reconciliations.
 
 use super::Cause;
 use super::cause::{DisputeCause, Extent};
@@ -8,11 +9,12 @@ use crate::bookings::Author;
 use crate::database::stories::{self, Fact};
 use crate::database::{
     Connection, DatabaseError, advances, bookings, checkouts, debtors, disputes, ledger_entries,
+    wallet_operations,
 };
 use crate::dispute::Dispute;
 use crate::executor::flows::story_of;
 use crate::money::Amount;
-use crate::pay_in::{OrderStatus, Release};
+use crate::pay_in::{Order, OrderStatus, Release};
 use crate::shop_webhooks::events;
 use crate::time::Time;
 use crate::wallet::Transfer;
@@ -51,10 +53,29 @@ pub(super) fn adopt(
                 is_final,
                 is_done: true,
                 refusals,
+                recipient: Some(transfer.to.clone()),
+                ..Release::default()
             });
             let executed = attempts.find(|attempt| attempt.transaction_id(order) == transfer.transaction_id);
             executed.map_or(Ok(()), |executed| release(connection, [checkout, order], executed, context))
         }
+        (Cause::EndOfHold { checkout, order, release: name }, _) => {
+            let marked = Release {
+                name: name.clone(),
+                is_final: true,
+                is_done: true,
+                is_marked: true,
+                ..Release::default()
+            };
+            release(connection, [checkout, order], marked, context)?;
+            // Until the shop has sent the checkout again, the marker stays forgotten.
+            let stored = checkouts::load(connection, checkout)?;
+            if stored.and_then(|mut stored| stored.hold_mut(order)?.release(name).cloned()).is_none() {
+                return Ok(());
+            }
+            wallet_operations::accept_marker(connection, &forgotten.recorded.operation, context.now)
+        }
+        (Cause::Shortfall { .. }, Some(loan)) => debtors::book_loan(connection, &loan, at),
         (Cause::ManualBooking { mismatch, class, reverses }, Some(transfer)) => {
             let reason = "taken from the wallet after the database was restored".to_owned();
             let author = Author { name: context.author.name.clone(), reason };
@@ -68,13 +89,19 @@ pub(super) fn adopt(
 fn release(
     connection: &mut Connection,
     [checkout, order]: [&str; 2],
-    executed: Release,
+    mut executed: Release,
     context: &Context,
 ) -> Result<(), DatabaseError> {
     let Some(before) = checkouts::load(connection, checkout)? else { return Ok(()) };
-    let (mut after, is_paid) =
-        (before.clone(), before.order(order).is_some_and(|order| order.status == OrderStatus::Success));
-    let Some(hold) = after.hold_mut(order).filter(|_| is_paid) else { return Ok(()) };
+    let mut after = before.clone();
+    let is_it = |candidate: &&mut Order| candidate.id == order && candidate.status == OrderStatus::Success;
+    let Some(order) = after.orders.iter_mut().find(is_it) else { return Ok(()) };
+    executed.recipient = executed.recipient.filter(|recipient| *recipient != order.seller);
+    let Some(hold) = order.hold_for_redirection() else { return Ok(()) };
+    // A marker says only that the release was requested. If the database has the release, it knows more.
+    if executed.is_marked && hold.release(&executed.name).is_some() {
+        return Ok(());
+    }
     hold.confirm(executed);
     after.wake(context.now);
     checkouts::store(connection, &before, &after, &context.clearing, context.now)?;

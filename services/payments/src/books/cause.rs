@@ -34,6 +34,12 @@ pub(crate) enum Cause {
         release: String,
         extent: Extent,
     },
+    /// The [marker](Release::marker_id) of a release of the rest that has moved no money.
+    EndOfHold {
+        checkout: String,
+        order: String,
+        release: String,
+    },
     Refund {
         checkout: String,
         order: String,
@@ -58,6 +64,10 @@ pub(crate) enum Cause {
     Dispute(DisputeCause),
     DebtCollection {
         debtor: String,
+    },
+    /// A repair has lent an account what it lacked for the lost operation with this id.
+    Shortfall {
+        operation: String,
     },
     WriteOff {
         debtor: String,
@@ -145,6 +155,7 @@ impl Cause {
             Self::Sale { checkout: id, .. }
             | Self::Release { checkout: id, .. }
             | Self::HoldRelease { checkout: id, .. }
+            | Self::EndOfHold { checkout: id, .. }
             | Self::Refund { checkout: id, .. }
             | Self::FailedRefund { checkout: id, .. }
             | Self::RefundWithoutSeller { checkout: id }
@@ -154,16 +165,22 @@ impl Cause {
             | Self::DebtCollection { debtor: id }
             | Self::WriteOff { debtor: id }
             | Self::ReversedWriteOff { debtor: id } => id,
-            Self::ManualBooking { .. } | Self::Reconciliation | Self::Unknown => "",
+            Self::Shortfall { .. } | Self::ManualBooking { .. } | Self::Reconciliation | Self::Unknown => "",
         }
     }
 
-    /// Whether this is a decision of staff or a shop that changes what a seller owes or has. The operations after it can be
+    /// Whether this is a decision of staff, a shop or a repair that changes what a seller owes or has. The operations after it can be
     /// derived correctly only if it is applied at its place among them.
     pub(crate) fn is_decision(&self) -> bool {
         match self {
             Self::Dispute(part) => part.assignment() > 0,
-            other => matches!(other, Self::WriteOff { .. } | Self::HoldRelease { .. }),
+            other => matches!(
+                other,
+                Self::WriteOff { .. }
+                    | Self::HoldRelease { .. }
+                    | Self::EndOfHold { .. }
+                    | Self::Shortfall { .. }
+            ),
         }
     }
 
@@ -189,6 +206,12 @@ impl Cause {
             Self::Sale { checkout, order } => format!("the sale of order {order} in checkout {checkout}"),
             Self::Release { order, .. } => format!("the release of what was held back of order {order}"),
             Self::HoldRelease { order, release, .. } => format!("release {release} of order {order}"),
+            Self::EndOfHold { order, release, .. } => {
+                format!("the marker for release {release} of order {order}")
+            }
+            Self::Shortfall { operation } => {
+                format!("the loan of what was spent of the lost operation {operation}")
+            }
             Self::Refund { order, refund, .. } => format!("refund {refund} of order {order}"),
             Self::FailedRefund { order, refund, .. } => {
                 format!("the return of the failed refund {refund} of order {order}")

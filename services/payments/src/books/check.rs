@@ -51,6 +51,10 @@ pub(super) async fn run(app: &App, is_consistent: bool) -> Result<Differences, S
             Ok((wallet_bookmark::load(connection)?, operations::in_state(connection, State::Answered)?))
         };
         let (bookmark, mut answered) = in_database(app, load).await?;
+        if app.books.is_behind_last_check(&bookmark) {
+            let now = app.now();
+            in_database(app, move |connection| wallet_bookmark::suspect_restore(connection, now)).await?;
+        }
         // Without a history, only a lookup can tell whether the position is still valid.
         if bookmark.cursor.history.is_none() && walk_back(app, &bookmark, false).await? {
             continue;
@@ -62,7 +66,12 @@ pub(super) async fn run(app: &App, is_consistent: bool) -> Result<Differences, S
         }
         let now = app.now();
         while in_database(app, move |connection| operations::resolve_forgotten(connection, now)).await? {}
-        return in_database(app, operations::differences).await;
+        let finish = |connection: &mut Connection| {
+            Ok((operations::differences(connection)?, wallet_bookmark::restore_suspected_at(connection)?))
+        };
+        let (differences, suspected_at) = in_database(app, finish).await?;
+        app.catch_up.start_over_after(suspected_at, app.now());
+        return Ok(differences);
     }
     Err("the wallet's history keeps changing: do all web nodes behind wallet.url belong to one cluster?"
         .to_owned())
@@ -95,11 +104,17 @@ async fn follow(
         let seen: BTreeSet<_> = own.iter().map(|(_, posted)| (&posted.id, posted.kind)).collect();
         answered.retain(|recorded| !seen.contains(&(&recorded.operation.id, recorded.operation.kind)));
         if next != bookmark.cursor {
+            // A restored cluster begins a new history. If the database has gone back too, that is the only sign.
+            // A failover also begins one, and then merely costs a reading of the provider's lists.
+            let is_new_history = next.history != bookmark.cursor.history;
             bookmark.cursor = next;
             let reached = bookmark.clone();
             let record = move |connection: &mut Connection| {
                 if !wallet_bookmark::advance(connection, &reached)? {
                     return Ok(false);
+                }
+                if is_new_history {
+                    wallet_bookmark::suspect_restore(connection, now)?;
                 }
                 operations::record_posted(connection, &own, now).map(|()| true)
             };
@@ -115,7 +130,14 @@ async fn follow(
 
 /// The state of an operation that the wallet does not have.
 fn when_missing(recorded: &Recorded) -> State {
-    if recorded.is_relied_on || recorded.movement.is_some() { State::Lost } else { State::Planned }
+    // No ledger entry relies on a marker, but a later restore of the database would need it.
+    let was_marker =
+        matches!(recorded.operation.cause, Cause::EndOfHold { .. }) && recorded.state == State::Executed;
+    if recorded.is_relied_on || recorded.movement.is_some() || was_marker {
+        State::Lost
+    } else {
+        State::Planned
+    }
 }
 
 async fn set_state(
@@ -189,9 +211,11 @@ async fn walk_back(app: &App, bookmark: &Bookmark, mut has_lost: bool) -> Result
     if survivor.is_none() {
         has_lost |= walk_back_through_earlier_release(app).await?;
     }
-    let (bookmark, position) = (bookmark.clone(), survivor.unwrap_or_default());
-    in_database(app, move |connection| wallet_bookmark::rewind(connection, &bookmark, position, has_lost))
-        .await?;
+    let (bookmark, position, now) = (bookmark.clone(), survivor.unwrap_or_default(), app.now());
+    in_database(app, move |connection| {
+        wallet_bookmark::rewind(connection, &bookmark, position, has_lost, now)
+    })
+    .await?;
     Ok(true)
 }
 

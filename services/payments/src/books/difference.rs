@@ -4,8 +4,8 @@ use super::Cause;
 use super::check::{in_database, look_up};
 use crate::database::mismatches::{self, RestoreMismatch};
 use crate::database::wallet_operations::{self as operations, Recorded, State};
-use crate::database::{Connection, DatabaseError, bookings, debtors, ledger_entries, pay_outs};
-use crate::executor::{App, is_own_account};
+use crate::database::{Connection, DatabaseError, bookings, checkouts, debtors, ledger_entries, pay_outs};
+use crate::executor::{App, is_own_account, marker};
 use crate::ids::uuid_of;
 use crate::money::Amount;
 use crate::wallet::{LegsTransfer, Lookup, OperationKind};
@@ -28,11 +28,21 @@ impl Difference {
         self.recorded.state == State::Lost
     }
 
-    /// Stores a mismatch for the difference, because a repair cannot resolve it for this `reason`.
-    pub(super) async fn hand_over(&self, app: &App, reason: &str) -> Result<(), String> {
+    /// What tells the operation from all others.
+    pub(super) fn key(&self) -> (&str, OperationKind) {
+        (&self.recorded.operation.id, self.recorded.operation.kind)
+    }
+
+    /// Stores a mismatch for the difference, because a repair cannot resolve it for this `reason`. Returns `false`
+    /// if another process has resolved it since it was listed.
+    pub(super) async fn hand_over(&self, app: &App, reason: &str) -> Result<bool, String> {
         let (difference, explanation, now) = (self.clone(), format!("{self}: {reason}"), app.now());
         in_database(app, move |connection| {
             let Self { recorded, movement, .. } = &difference;
+            let stored = operations::lock(connection, &recorded.operation)?;
+            let Some(recorded) = stored.filter(|stored| stored.state == recorded.state) else {
+                return Ok(false);
+            };
             let amount = Some(movement.total());
             let new_id = || uuid_of(&["restore", &explanation, &now.to_string()]);
             let id = recorded.mismatch.clone().unwrap_or_else(new_id);
@@ -45,7 +55,7 @@ impl Difference {
                 explanation,
             };
             mismatches::raise_after_restore(connection, &mismatch, now)?;
-            operations::hand_over(connection, &recorded.operation, movement, &id)
+            operations::hand_over(connection, &recorded.operation, movement, &id).map(|()| true)
         })
         .await
     }
@@ -78,6 +88,15 @@ fn booked_movement(
     let id = &recorded.operation.id;
     let pay_out = match &recorded.operation.cause {
         Cause::PayOut { pay_out } if recorded.operation.kind != OperationKind::Transfer => pay_out,
+        Cause::EndOfHold { checkout, .. } => {
+            return Ok(checkouts::currency_of(connection, checkout)?.map(|currency| {
+                LegsTransfer::new(
+                    id.clone(),
+                    marker(id.clone(), clearing.to_owned(), currency).legs().into(),
+                    currency,
+                )
+            }));
+        }
         _ => return ledger_entries::movement(connection, id),
     };
     Ok(pay_outs::load(connection, pay_out)?.map(|pay_out| {
@@ -96,9 +115,9 @@ fn seller_of(
             debtors::account_of(connection, debtor)?
         }
         Cause::Sale { order, .. } | Cause::Refund { order, .. } | Cause::FailedRefund { order, .. } => {
-            crate::database::checkouts::seller_of(connection, order)?
+            checkouts::seller_of(connection, order)?
         }
-        Cause::Dispute(part) => crate::database::checkouts::seller_of(connection, &part.order)?,
+        Cause::Dispute(part) => checkouts::seller_of(connection, &part.order)?,
         _ => None,
     };
     Ok(known.or_else(|| {

@@ -17,7 +17,8 @@
 //! | `check` | finds the differences |
 //! | `difference` | describes one for staff |
 //! | `repair` | the command that resolves them |
-//! | `resend`, `adopt` | its steps for lost operations, and for forgotten decisions |
+//! | `resend`, `shortfall` | its steps for lost operations |
+//! | `adopt` | its step for forgotten decisions |
 
 mod adopt;
 pub(crate) mod cause;
@@ -25,8 +26,10 @@ mod check;
 mod difference;
 pub mod repair;
 mod resend;
+mod shortfall;
 
 use crate::comparison::{self, Summary};
+use crate::database::wallet_bookmark::Bookmark;
 use crate::database::wallet_operations::Differences;
 use crate::executor::App;
 use crate::wallet::{HoldState, OperationKind};
@@ -79,6 +82,31 @@ impl Effect {
     }
 }
 
+/// The actions of one checkout, pay-out, dispute or debtor that [`admit`] has just delayed. Planning goes around them,
+/// because a replay that comes after them may be the very step that ends the delay.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Waiting {
+    effects: Vec<Effect>,
+    /// Why the last of them waits. `None` if there is none.
+    pub(crate) reason: Option<String>,
+}
+
+impl Waiting {
+    pub(crate) fn add(&mut self, effect: Effect, reason: String) {
+        self.effects.push(effect);
+        self.reason = Some(reason);
+    }
+
+    pub(crate) fn has(&self, effect: &Effect) -> bool {
+        self.effects.contains(effect)
+    }
+
+    /// Whether the operation with this id waits.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        self.effects.iter().filter_map(Effect::operation).any(|operation| operation.id == id)
+    }
+}
+
 /// This process's knowledge of whether the database and the wallet agree.
 #[derive(Debug)]
 pub struct Books {
@@ -91,6 +119,8 @@ pub struct Books {
     last_check: tokio::sync::Mutex<(u64, Result<Differences, String>)>,
     /// Why money waits, according to the last check.
     obstacle: Mutex<Option<String>>,
+    /// The generation and position of the bookmark at which the last check began.
+    last_bookmark: Mutex<(i64, i64)>,
     /// In the process of a repair, the last position in the wallet's log up to which operations may be
     /// replayed. It is 0 in the service.
     replay_until: AtomicI64,
@@ -105,6 +135,7 @@ impl Books {
             requests: 0.into(),
             last_check: tokio::sync::Mutex::new((0, Ok(Differences::default()))),
             obstacle: Mutex::default(),
+            last_bookmark: Mutex::default(),
             replay_until: 0.into(),
         }
     }
@@ -118,11 +149,16 @@ impl Books {
         self.obstacle.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Remembers the stored bookmark, and returns whether it precedes the one of the last check. Processes only ever
+    /// increase its generation and position, so the database must then have been restored.
+    fn is_behind_last_check(&self, stored: &Bookmark) -> bool {
+        let place = (stored.generation, stored.cursor.position);
+        let mut last = self.last_bookmark.lock().unwrap_or_else(PoisonError::into_inner);
+        place < std::mem::replace(&mut *last, place)
+    }
+
     fn note(&self, result: &Result<Differences, String>) {
-        let obstacle = match result {
-            Ok(differences) => differences.describe(),
-            Err(reason) => Some(format!("the database cannot be compared with the wallet: {reason}")),
-        };
+        let obstacle = obstacle_of(result);
         let mut known = self.obstacle.lock().unwrap_or_else(PoisonError::into_inner);
         match &obstacle {
             _ if *known == obstacle || self.replay_until.load(Ordering::Relaxed) > 0 => {}
@@ -130,6 +166,14 @@ impl Books {
             None => tracing::info!("the database and the wallet agree"),
         }
         *known = obstacle;
+    }
+}
+
+/// Why money must wait after a check with this result, if it must.
+fn obstacle_of(result: &Result<Differences, String>) -> Option<String> {
+    match result {
+        Ok(differences) => differences.describe(),
+        Err(reason) => Some(format!("the database cannot be compared with the wallet: {reason}")),
     }
 }
 
@@ -152,21 +196,30 @@ pub(crate) async fn watch(app: &App) {
     app.books.note(&check::run(app, false).await);
 }
 
-/// Whether an action with this effect may be performed now.
-pub(crate) async fn admit(app: &App, effect: &Effect) -> bool {
+/// Decides whether an action with this effect may be performed now.
+///
+/// # Errors
+/// Why it must wait, as the second half of a sentence.
+pub(crate) async fn admit(app: &App, effect: &Effect) -> Result<(), String> {
     let mut replay_until = app.books.replay_until.load(Ordering::Relaxed);
+    let mut obstacle = "a repair is running".to_owned();
     if replay_until == 0 {
-        let Ok(differences) = differences(app).await else { return false };
+        let checked = differences(app).await;
         // If both stores were restored, they agree, and only the provider knows what was paid since.
         let spends = *effect == Effect::Provider
             || effect.operation().is_some_and(|operation| operation.kind == OperationKind::Hold);
-        if differences.is_empty() && (!spends || app.catch_up.knows_payments_made()) {
-            return true;
-        }
+        obstacle = match obstacle_of(&checked) {
+            Some(obstacle) => obstacle,
+            None if spends && !app.catch_up.knows_payments_made() => {
+                "the provider's lists of pay-outs and refunds are not read yet".to_owned()
+            }
+            None => return Ok(()),
+        };
+        let Ok(differences) = checked else { return Err(obstacle) };
         // The operations around a forgotten decision must be replayed in order, which only a repair does.
         replay_until = if differences.has_decision { 0 } else { i64::MAX };
     }
-    match effect {
+    let is_harmless = match effect {
         Effect::None | Effect::Credit(_) | Effect::Split => true,
         Effect::Provider => false,
         Effect::Wallet(_) if replay_until == 0 => false,
@@ -176,7 +229,8 @@ pub(crate) async fn admit(app: &App, effect: &Effect) -> bool {
                 known.position <= replay_until && !is_open
             })
         }
-    }
+    };
+    if is_harmless { Ok(()) } else { Err(obstacle) }
 }
 
 /// Lists the differences that a restore has left. If there are none, compares all transfers and balances.

@@ -6,7 +6,7 @@ use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft, sendi
 use crate::configuration::Configuration;
 use crate::database::account_statements::{self, Export, Parameters};
 use crate::database::{Connection, Database, DatabaseError, bookings};
-use crate::decisions::{self, DisputeDecision};
+use crate::decisions::{self, DisputeDecision, ReleaseRequest};
 use crate::executor::App;
 use crate::people::{self, open};
 use crate::{books, exports, service};
@@ -42,6 +42,10 @@ pub(super) enum Command {
     /// Assigns a dispute to one order of its checkout, or records how much of the disputed amount the
     /// provider has returned.
     Dispute(DisputeArgs),
+    /// Lists the money in payments-held by order, as CSV.
+    Held(ConfigArgs),
+    /// Releases an order's held money to its seller, or to another account if the seller cannot receive it.
+    Release(ReleaseArgs),
     /// Writes off a debt at the expense of payments-fees, after collecting the account's current balance.
     WriteOff(WriteOffArgs),
     /// Prints the statement of an account: its sales, commissions, refunds, disputes, pay-outs and bookings
@@ -118,6 +122,20 @@ pub(super) struct DisputeArgs {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct ReleaseArgs {
+    /// The id of the order, from `held`.
+    order: String,
+    /// The amount. The default is the rest.
+    #[arg(long)]
+    amount: Option<String>,
+    /// The account that gets the money. It is allowed once the wallet has rejected a release to the seller.
+    #[arg(long, value_name = "ACCOUNT")]
+    to: Option<String>,
+    #[command(flatten)]
+    decision: DecisionArgs,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct WriteOffArgs {
     /// The account, from `debtors`.
     account: String,
@@ -172,6 +190,8 @@ pub(super) fn run(command: Command) -> anyhow::Result<ExitCode> {
         }),
         Command::Close { mismatch, decision } => close(&mismatch, &decision),
         Command::Dispute(args) => dispute(args),
+        Command::Held(args) => export(&mut open(&args.config)?.0, exports::held()),
+        Command::Release(args) => release(&args),
         Command::WriteOff(args) => write_off(&args),
         Command::Statement(args) => statement(args),
         Command::Compare(args) => compare(&args.config),
@@ -214,6 +234,17 @@ fn dispute(DisputeArgs { dispute, order, returned, decision }: DisputeArgs) -> a
     let (mut connection, clearing) = open(config)?;
     connection.transaction(|connection| {
         decisions::dispute(connection, &dispute, &wanted, &author, &clearing, keeps_commission, people::now())
+    })?;
+    print(b"it is stored, and the service moves the money\n")?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn release(ReleaseArgs { order, amount, to, decision }: &ReleaseArgs) -> anyhow::Result<ExitCode> {
+    let author = Author::new(&decision.by, &decision.why)?;
+    let wanted = ReleaseRequest { order, name: None, amount: amount.as_deref(), recipient: to.as_deref() };
+    let (mut connection, clearing) = open(&decision.config.config)?;
+    connection.transaction(|connection| {
+        decisions::release(connection, wanted, &author, &clearing, people::now())
     })?;
     print(b"it is stored, and the service moves the money\n")?;
     Ok(ExitCode::SUCCESS)

@@ -69,40 +69,38 @@ pub(crate) fn add(connection: &mut Connection, transfer: &Transfer, at: Time) ->
 }
 
 /// Whether [`add`] has booked a transfer with this id.
-pub(crate) fn has_id(connection: &mut Connection, id: &str) -> Result<bool, DatabaseError> {
+fn has_id(connection: &mut Connection, id: &str) -> Result<bool, DatabaseError> {
     let sql = "SELECT COUNT(*) FROM ledger_entry WHERE entry_id = $1";
     Ok(connection.count(sql, &[format!("recovered/{id}").into()])? > 0)
 }
 
-/// Whether some of a transfer's amount has been booked in advance.
-pub(crate) fn covers(connection: &mut Connection, transfer: &Transfer) -> Result<bool, DatabaseError> {
-    Ok(load(connection, transfer)? > Amount::ZERO)
-}
-
 /// Replaces the unsent entry of a reconciliation by what the advance does not cover. The rest gets a new id,
-/// because the wallet may know the entry's own.
+/// because the wallet may know the entry's own. An entry that `may_be_sent` keeps its id, unless that id is the one of
+/// an advance. Returns whether the entry is gone.
 pub(crate) fn use_up(
     connection: &mut Connection,
     transfer: &Transfer,
+    may_be_sent: impl FnOnce(&mut Connection) -> Result<bool, DatabaseError>,
     now: Time,
-) -> Result<(), DatabaseError> {
+) -> Result<bool, DatabaseError> {
     connection.lock("advances")?;
+    let advance = load(connection, transfer)?;
+    if !has_id(connection, &transfer.transaction_id)? && (advance <= Amount::ZERO || may_be_sent(connection)?)
+    {
+        return Ok(false);
+    }
     let sql = "DELETE FROM ledger_entry WHERE entry_id = $1 AND confirmed_at IS NULL RETURNING reason";
     let Some(reason) = connection.value::<String>(sql, &[(&transfer.transaction_id).into()])? else {
-        return Ok(());
+        return Ok(true);
     };
-    let advance = load(connection, transfer)?;
     let used = advance.clamp(Amount::ZERO, transfer.amount);
     store(connection, transfer, advance - used)?;
     let mut rest = Transfer { amount: transfer.amount - used, ..transfer.clone() };
     loop {
         rest.transaction_id = uuid_of(&["rest", &rest.transaction_id]);
         if !ledger_entries::has_transfer(connection, &rest.transaction_id)? {
-            return ledger_entries::book(
-                connection,
-                entry_of(rest.transaction_id.clone(), &rest, &reason, None),
-                now,
-            );
+            let entry = entry_of(rest.transaction_id.clone(), &rest, &reason, None);
+            return ledger_entries::book(connection, entry, now).map(|()| true);
         }
     }
 }

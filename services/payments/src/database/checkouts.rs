@@ -6,7 +6,7 @@
 use super::ledger_entries::{self, LedgerEntry};
 use super::{Connection, DatabaseError, Row, Value, debtors, holds, refunds};
 use crate::executor::HELD;
-use crate::money::Amount;
+use crate::money::{Amount, Currency};
 use crate::pay_in::{Checkout, Commission, FailureCode, Held, Hold, Order, OrderStatus, Session, Visit};
 use crate::time::Time;
 use std::time::Duration;
@@ -202,7 +202,7 @@ pub fn store(
     let is_done = after.orders.iter().all(|order| order.status == OrderStatus::Success);
     connection.execute(
         "UPDATE payment_event SET provider_token = $2, is_payment_done = $3, accepted_session = $4, wants_page = $5, failures = $6, due_at = $7,
-         stopped = $8, failure_code = $9, failure_reason = $10 WHERE checkout_id = $1",
+         stopped = $8, failure_code = $9, failure_reason = $10, refused_release = $11 WHERE checkout_id = $1",
         &[
             (&after.id).into(),
             token.into(),
@@ -214,6 +214,7 @@ pub fn store(
             after.stopped.clone().into(),
             after.failure.as_ref().map(|failure| failure.code).into(),
             after.failure.as_ref().map(|failure| &failure.reason).into(),
+            after.refused_release().into(),
         ],
     )?;
     for (order, former) in after.orders.iter().zip(&before.orders).filter(|(order, former)| order != former) {
@@ -266,7 +267,7 @@ fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) 
     };
     connection.execute(
         "UPDATE payment_order SET payment_order_status = $3, ledger_updated = $4, wallet_updated = $5, refused_credits = $6, refusal = $7,
-         held = $8, held_until = $9, is_released = $10 WHERE payment_order_id = $1 AND checkout_id = $2",
+         held = $8, held_until = $9, is_released = $10, has_hold = $11 WHERE payment_order_id = $1 AND checkout_id = $2",
         &[
             (&order.id).into(),
             (&checkout.id).into(),
@@ -278,6 +279,7 @@ fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) 
             held.map(|held| held.to_text(checkout.currency)).into(),
             until.into(),
             is_released.into(),
+            order.hold.is_some().into(),
         ],
     )?;
     Ok(())
@@ -392,11 +394,11 @@ pub struct Summary {
     pub created_at: Time,
     /// Whether all sellers have their money.
     pub is_done: bool,
-    /// Why the checkout is dead-lettered, if it is.
+    /// Why the checkout needs an operator, if it does.
     pub stopped: Option<String>,
 }
 
-/// Lists the newest checkouts, optionally only the dead-lettered ones.
+/// Lists the newest checkouts, optionally only those that need an operator.
 ///
 /// # Errors
 /// A database operation failed.
@@ -406,9 +408,11 @@ pub fn list(
     most: u32,
 ) -> Result<Vec<Summary>, DatabaseError> {
     let sql = if only_stopped {
-        "SELECT checkout_id, created_at, is_payment_done, stopped FROM payment_event WHERE stopped IS NOT NULL ORDER BY created_at DESC LIMIT $1"
+        "SELECT checkout_id, created_at, is_payment_done, COALESCE(stopped, refused_release) AS stopped FROM payment_event
+         WHERE COALESCE(stopped, refused_release) IS NOT NULL ORDER BY created_at DESC LIMIT $1"
     } else {
-        "SELECT checkout_id, created_at, is_payment_done, stopped FROM payment_event ORDER BY created_at DESC LIMIT $1"
+        "SELECT checkout_id, created_at, is_payment_done, COALESCE(stopped, refused_release) AS stopped FROM payment_event
+         ORDER BY created_at DESC LIMIT $1"
     };
     let summary = |row: &Row| {
         Ok(Summary {
@@ -446,6 +450,11 @@ pub fn of_order(connection: &mut Connection, order: &str) -> Result<Option<Strin
 /// The seller of a payment order.
 pub(crate) fn seller_of(connection: &mut Connection, order: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT seller_account FROM payment_order WHERE payment_order_id = $1", &[order.into()])
+}
+
+/// The currency of a checkout.
+pub(crate) fn currency_of(connection: &mut Connection, id: &str) -> Result<Option<Currency>, DatabaseError> {
+    connection.value("SELECT currency FROM payment_event WHERE checkout_id = $1", &[id.into()])
 }
 
 /// The checkout id for the provider's payment id.
@@ -547,7 +556,8 @@ pub struct Backlog {
 /// A database operation failed.
 pub fn backlog(connection: &mut Connection, now: Time) -> Result<Backlog, DatabaseError> {
     let stopped = connection.count(
-        "SELECT COUNT(*) FROM (SELECT stopped FROM payment_event UNION ALL SELECT stopped FROM pay_out UNION ALL
+        "SELECT COUNT(*) FROM (SELECT COALESCE(stopped, refused_release) AS stopped FROM payment_event
+         UNION ALL SELECT stopped FROM pay_out UNION ALL
          SELECT stopped FROM dispute UNION ALL SELECT stopped FROM debtor) AS work WHERE stopped IS NOT NULL",
         &[],
     )?;

@@ -10,6 +10,7 @@ use crate::executor::{DEBTS, FEES};
 use crate::ids::uuid_of;
 use crate::money::{Amount, Currency};
 use crate::time::Time;
+use crate::wallet::Transfer;
 
 fn shortfalls_of(row: &Row) -> Result<Shortfalls, DatabaseError> {
     let Some(text) = row.get::<Option<String>>("shortfalls")? else {
@@ -158,6 +159,31 @@ pub fn add(
     let mut after = before.clone();
     after.add(cause, amount, now);
     store(connection, &before, &after, now)
+}
+
+/// Books what a repair has lent an account, and adds it to the account's debt.
+pub(crate) fn book_loan(connection: &mut Connection, loan: &Transfer, at: Time) -> Result<(), DatabaseError> {
+    let Transfer { transaction_id, to: account, amount, currency, .. } = loan;
+    let id = format!("shortfall/{transaction_id}");
+    // Two repairs may run at a time, and adding to a debt is not idempotent.
+    connection.lock(&id)?;
+    if ledger_entries::has_transfer(connection, transaction_id)? {
+        return Ok(());
+    }
+    add(connection, account, *currency, &id, *amount, at)?;
+    let entry = LedgerEntry {
+        id,
+        checkout: None,
+        seller: Some(account),
+        debit: DEBTS,
+        credit: account,
+        amount: *amount,
+        currency: *currency,
+        reason: "money that a restore had brought back was spent again",
+        transaction_id: Some(transaction_id.clone()),
+        confirmed_at: Some(at),
+    };
+    ledger_entries::book(connection, entry, at)
 }
 
 /// Records that an account got money back because a dispute was won or a refund failed. If the debt from that

@@ -243,25 +243,31 @@ fn change_hold(
 }
 
 /// Decides what the order's hold pays in the next transfer of the part at `index`, and reserves that. `recorded`
-/// is the amount if the wallet already has the transfer. Returns `None` while the order's credit is outstanding.
+/// is the amount if the wallet already has the transfer, and `planned` the dispute as it was when the transfer was
+/// planned. The inner error says why the transfer must not be sent now.
 pub(crate) fn reserve_from_hold(
     connection: &mut Connection,
-    (id, index): (&str, usize),
+    (planned, index): (&Dispute, usize),
     recorded: Option<Amount>,
     clearing: &str,
     now: Time,
-) -> Result<Option<Amount>, DatabaseError> {
-    let Some(before) = load(connection, id)? else { return Ok(None) };
+) -> Result<Result<Amount, String>, DatabaseError> {
+    // If another instance has finished the transfer meanwhile, a reservation would take the money from the hold twice.
+    let step =
+        |dispute: &Dispute| dispute.parts.get(index).map(|part| (part.state, part.applied, part.refusals));
+    let Some(before) = load(connection, &planned.id)?.filter(|stored| step(stored) == step(planned)) else {
+        return Ok(Err("another instance has made the transfer".to_owned()));
+    };
     let (mut after, part) = (before.clone(), &before.parts[index]);
     let checkout = super::checkouts::load(connection, before.checkout.as_deref().unwrap_or_default())?;
     let held = match checkout.as_ref().and_then(|checkout| checkout.order(&part.order)) {
         Some(order) if order.status == OrderStatus::Success => order.held_amount(),
         Some(order) if order.status == OrderStatus::Failed => Amount::ZERO,
-        _ => return Ok(None),
+        _ => return Ok(Err(format!("the order {} is not credited yet", part.order))),
     };
     let amount = recorded.or(part.next_from_hold).unwrap_or_else(|| before.next_from_hold(index, held));
     after.parts[index].next_from_hold = Some(amount);
-    store(connection, &before, &after, clearing, now).map(|()| Some(amount))
+    store(connection, &before, &after, clearing, now).map(|()| Ok(amount))
 }
 
 /// A ledger entry as (debit account, credit account, amount, reason). A negative amount swaps the accounts.

@@ -9,7 +9,8 @@ use crate::time::Time;
 
 pub(super) fn releases(connection: &mut Connection, order: &str) -> Result<Vec<Release>, DatabaseError> {
     let rows = connection.query(
-        "SELECT release_name, amount, is_final, is_done, refusals FROM hold_release WHERE payment_order_id = $1 ORDER BY position",
+        "SELECT release_name, amount, is_final, is_done, refusals, refusal, recipient, is_marked FROM hold_release
+         WHERE payment_order_id = $1 ORDER BY position",
         &[order.into()],
     )?;
     let release = |row: &Row| {
@@ -19,6 +20,9 @@ pub(super) fn releases(connection: &mut Connection, order: &str) -> Result<Vec<R
             is_final: row.get("is_final")?,
             is_done: row.get("is_done")?,
             refusals: row.get("refusals")?,
+            refusal: row.get("refusal")?,
+            recipient: row.get("recipient")?,
+            is_marked: row.get("is_marked")?,
         })
     };
     rows.iter().map(release).collect()
@@ -31,14 +35,14 @@ pub(super) fn store_releases(
     [former, order]: [&Order; 2],
     now: Time,
 ) -> Result<(), DatabaseError> {
-    let (Some(former), Some(hold)) = (&former.hold, &order.hold) else { return Ok(()) };
-    for (position, release) in
-        (0_i64..).zip(&hold.releases).filter(|(_, release)| !former.releases.contains(release))
+    let Some(hold) = &order.hold else { return Ok(()) };
+    let former = former.hold.as_ref().map_or(&[][..], |hold| &hold.releases);
+    for (position, release) in (0_i64..).zip(&hold.releases).filter(|(_, release)| !former.contains(release))
     {
         connection.execute(
-            "INSERT INTO hold_release (payment_order_id, release_name, position, amount, is_final, is_done, refusals)
-             VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (payment_order_id, release_name)
-             DO UPDATE SET amount = $4, is_final = $5, is_done = $6, refusals = $7",
+            "INSERT INTO hold_release (payment_order_id, release_name, position, amount, is_final, is_done, refusals, refusal, recipient,
+             is_marked) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) ON CONFLICT (payment_order_id, release_name)
+             DO UPDATE SET amount = $4, is_final = $5, is_done = $6, refusals = $7, refusal = $8, recipient = $9, is_marked = $10",
             &[
                 (&order.id).into(),
                 (&release.name).into(),
@@ -47,23 +51,30 @@ pub(super) fn store_releases(
                 release.is_final.into(),
                 release.is_done.into(),
                 release.refusals.into(),
+                release.refusal.clone().into(),
+                release.recipient.clone().into(),
+                release.is_marked.into(),
             ],
         )?;
         if release.is_done {
+            let (recipient, reason) = match &release.recipient {
+                Some(other) => (other, "the seller could not receive it"),
+                None => (&order.seller, "the hold was released"),
+            };
             let entry = LedgerEntry {
                 id: format!("hold-release/{}/{}", order.id, release.name),
                 checkout: Some(&checkout.id),
                 seller: Some(&order.seller),
                 debit: HELD,
-                credit: &order.seller,
+                credit: recipient,
                 amount: release.amount,
                 currency: checkout.currency,
-                reason: "the hold was released",
+                reason,
                 transaction_id: Some(release.transaction_id(&order.id)),
                 confirmed_at: Some(now),
             };
             ledger_entries::book(connection, entry, now)?;
-            debtors::wake(connection, &order.seller, now)?;
+            debtors::wake(connection, recipient, now)?;
         }
     }
     Ok(())

@@ -85,6 +85,12 @@ pub(crate) fn has_transfer(connection: &mut Connection, id: &str) -> Result<bool
     Ok(connection.count("SELECT COUNT(*) FROM ledger_entry WHERE transaction_id = $1", &[id.into()])? > 0)
 }
 
+/// Whether an unconfirmed entry has this transfer id.
+pub(crate) fn is_open(connection: &mut Connection, id: &str) -> Result<bool, DatabaseError> {
+    let sql = "SELECT COUNT(*) FROM ledger_entry WHERE transaction_id = $1 AND confirmed_at IS NULL";
+    Ok(connection.count(sql, &[id.into()])? > 0)
+}
+
 /// What the confirmed entries say that a transfer has moved. `None` if it has none.
 pub(crate) fn movement(connection: &mut Connection, id: &str) -> Result<Option<LegsTransfer>, DatabaseError> {
     let rows = connection.query(

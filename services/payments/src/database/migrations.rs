@@ -7,7 +7,7 @@ use std::time::Duration;
 const TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
 /// The SQL for each schema version. A released migration must never change.
-pub const MIGRATIONS: [&str; 8] = [
+pub const MIGRATIONS: [&str; 9] = [
     include_str!("1.sql"),
     include_str!("2.sql"),
     include_str!("3.sql"),
@@ -20,6 +20,7 @@ pub const MIGRATIONS: [&str; 8] = [
     include_str!("6.sql"),
     include_str!("7.sql"),
     include_str!("8.sql"),
+    include_str!("9.sql"),
 ];
 
 /// Upgrades the schema to the current version, in one transaction.

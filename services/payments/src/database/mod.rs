@@ -6,6 +6,7 @@
 //! | `migrations`, `*.sql` | the schema and its upgrades |
 //! | `checkouts` | loading, storing and leasing checkouts |
 //! | `refunds` | refunds and their ledger entries |
+//! | `holds`, `held_money` | the releases of held orders; what the balance of `payments-held` consists of |
 //! | `connected_accounts` | the sellers' accounts at the provider |
 //! | `alerts` | discrepancies found outside a reconciliation |
 //! | `stories` | payment histories, received webhooks and idempotency keys |
@@ -36,6 +37,7 @@ pub mod connection;
 pub mod debtors;
 pub mod disputes;
 pub(crate) mod earlier_operations;
+pub(crate) mod held_money;
 pub(crate) mod holds;
 pub(crate) mod installation;
 pub mod ledger_entries;

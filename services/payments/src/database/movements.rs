@@ -127,7 +127,8 @@ fn queries(kind: Kind) -> (&'static str, &'static str) {
     match kind {
         Kind::PayOut => queries!(
             "SELECT pay_out_id AS row_key, pay_out_id AS id, created_at, amount, currency, pay_out_status AS status, account,
-             CAST(NULL AS TEXT) AS checkout_id, CAST(NULL AS TEXT) AS order_id, provider_token AS provider_id, reason, stopped, destination,
+             CAST(NULL AS TEXT) AS checkout_id, CAST(NULL AS TEXT) AS order_id, provider_token AS provider_id, stopped, destination,
+             COALESCE(CASE WHEN pay_out_status IN ('REQUESTED', 'PENDING') THEN obstacle END, reason) AS reason,
              NULL AS fee, NULL AS evidence_due, NULL AS failure, reversed FROM pay_out",
             "SELECT a.account FROM pay_out a WHERE a.pay_out_id = m.id",
             "pay_out_id = $1"

@@ -77,7 +77,7 @@ pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, D
 pub fn load(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, DatabaseError> {
     let row = connection.query_one(
         "SELECT pay_out_id, account, amount, currency, destination, hold_state, is_owed, is_returned, is_refused, refused_returns, provider_state,
-         reversed, provider_token, asked_since, polls, next_poll, reason, created_at, failures, due_at, stopped,
+         reversed, provider_token, asked_since, polls, next_poll, reason, obstacle, created_at, failures, due_at, stopped,
          key_number, is_key_spent, sends, sent_at, is_unknown, awaits_funds, source_balance FROM pay_out WHERE pay_out_id = $1 {lock}",
         &[id.into()],
     )?;
@@ -128,6 +128,7 @@ fn pay_out_of(row: &Row) -> Result<PayOut, DatabaseError> {
         polls: row.get("polls")?,
         next_poll: row.get("next_poll")?,
         reason: row.get("reason")?,
+        obstacle: row.get("obstacle")?,
         created_at: row.get("created_at")?,
         progress: progress(row)?,
         sending: sending(row)?,
@@ -151,8 +152,8 @@ pub fn store(
     connection.execute(
         "UPDATE pay_out SET pay_out_status = $2, hold_state = $3, is_returned = $4, is_refused = $5, refused_returns = $6, provider_state = $7,
          reversed = $8, provider_token = $9, asked_since = $10, polls = $11, next_poll = $12, reason = $13, created_at = $14, failures = $15,
-         due_at = $16, stopped = $17, awaits_funds = $18, source_balance = $19, is_owed = $20,
-         key_number = $21, is_key_spent = $22, sends = $23, sent_at = $24, is_unknown = $25 WHERE pay_out_id = $1",
+         due_at = $16, stopped = $17, awaits_funds = $18, source_balance = $19, is_owed = $20, obstacle = $21,
+         key_number = $22, is_key_spent = $23, sends = $24, sent_at = $25, is_unknown = $26 WHERE pay_out_id = $1",
         &with_sending(&[
             (&after.id).into(),
             after.status().into(),
@@ -174,6 +175,7 @@ pub fn store(
             after.awaits_funds.into(),
             after.source.clone().into(),
             after.is_owed.into(),
+            after.obstacle.clone().into(),
         ], &after.sending),
     )?;
     for (position, reversal) in
@@ -305,6 +307,12 @@ pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, 
             (&pay_out.id).into(),
         ],
     )? > 0)
+}
+
+/// The ids of the pay-outs that only the provider's reports have shown so far.
+pub(crate) fn made_but_not_booked(connection: &mut Connection) -> Result<Vec<String>, DatabaseError> {
+    let sql = "SELECT pay_out_id FROM pay_out WHERE pay_out_status = 'REQUESTED' AND provider_token IS NOT NULL ORDER BY created_at";
+    connection.column(sql, &[])
 }
 
 /// Finds a pay-out by our id or the provider's.

@@ -106,7 +106,7 @@ fn store_row(connection: &mut Connection, checkout: &Checkout, refund: &Refund) 
          may_owe, key_number, is_key_spent, sends, sent_at, is_unknown)
          VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)
          ON CONFLICT (checkout_id, refund_number) DO UPDATE SET refund_state = $5, is_owed = $6, provider_token = $8, next_poll = $9,
-         is_debited = $14, held = $16, failure = $17, repayment = $18, is_in_doubt = $19,
+         is_debited = $14, commission = $15, held = $16, failure = $17, repayment = $18, is_in_doubt = $19,
          key_number = $21, is_key_spent = $22, sends = $23, sent_at = $24, is_unknown = $25",
         &with_sending(&parameters, &refund.sending),
     )?;

@@ -123,14 +123,15 @@ pub fn search(connection: &mut Connection, search: &Search) -> Result<Vec<Found>
     };
     let [whole, two, three] = amount_texts(search.amount);
     let rows = connection.query(
-        "SELECT e.checkout_id, e.created_at, e.currency, e.buyer_info, e.provider, e.stopped, e.accepted_session
+        "SELECT e.checkout_id, e.created_at, e.currency, e.buyer_info, e.provider, COALESCE(e.stopped, e.refused_release) AS stopped, e.accepted_session
          FROM payment_event e WHERE e.created_at >= $1 AND e.created_at < $2
          AND (CAST($3 AS TEXT) = '' OR lower(e.buyer_info) LIKE lower(CAST($3 AS TEXT)) ESCAPE '!'
               OR EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND (o.seller_account = $4 OR o.buyer_account = $4)))
          AND (CAST($6 AS TEXT) = ''
               OR EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND o.amount IN ($5, $6, $7))
               OR EXISTS (SELECT 1 FROM hosted_session h WHERE h.checkout_id = e.checkout_id AND h.paid_amount IN ($5, $6, $7)))
-         AND (CAST($8 AS TEXT) = '' OR ($8 = 'stopped' AND e.stopped IS NOT NULL) OR ($8 = 'paid' AND e.accepted_session IS NOT NULL)
+         AND (CAST($8 AS TEXT) = '' OR ($8 = 'stopped' AND COALESCE(e.stopped, e.refused_release) IS NOT NULL)
+         OR ($8 = 'paid' AND e.accepted_session IS NOT NULL)
               OR ($8 = 'failed' AND EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND o.payment_order_status = 'FAILED'))
               OR ($8 = 'open' AND EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id
                   AND o.payment_order_status IN ('NOT_STARTED', 'EXECUTING'))))
@@ -158,7 +159,8 @@ pub fn search(connection: &mut Connection, search: &Search) -> Result<Vec<Found>
 /// The payment with this id.
 fn one(connection: &mut Connection, id: &str) -> Result<Option<Found>, DatabaseError> {
     let row = connection.query_one(
-        "SELECT checkout_id, created_at, currency, buyer_info, provider, stopped, accepted_session FROM payment_event
+        "SELECT checkout_id, created_at, currency, buyer_info, provider, COALESCE(stopped, refused_release) AS stopped, accepted_session
+         FROM payment_event
          WHERE checkout_id = $1",
         &[id.into()],
     )?;

@@ -40,6 +40,17 @@ pub(crate) fn advance(connection: &mut Connection, reached: &Bookmark) -> Result
     Ok(changed > 0)
 }
 
+/// Records a sign that the wallet or the database has gone back. If both have, they agree with each other, and only
+/// the provider knows what was paid since.
+pub(crate) fn suspect_restore(connection: &mut Connection, now: Time) -> Result<(), DatabaseError> {
+    connection.execute("UPDATE wallet_bookmark SET restore_suspected_at = $1", &[now.into()]).map(drop)
+}
+
+/// The time of the last call of [`suspect_restore`], by any process.
+pub(crate) fn restore_suspected_at(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
+    connection.value("SELECT restore_suspected_at FROM wallet_bookmark", &[])
+}
+
 /// Moves the bookmark back to `position`, unless another process has already done so. If the wallet `has_lost`
 /// the end of its log, this also discards the checkpoints of the nightly comparison that lie beyond it.
 pub(crate) fn rewind(
@@ -47,6 +58,7 @@ pub(crate) fn rewind(
     from: &Bookmark,
     position: i64,
     has_lost: bool,
+    now: Time,
 ) -> Result<(), DatabaseError> {
     let changed = connection.execute(
         "UPDATE wallet_bookmark SET generation = generation + 1, wallet_position = $2, history = NULL WHERE generation = $1",
@@ -54,6 +66,7 @@ pub(crate) fn rewind(
     )?;
     if changed > 0 && has_lost {
         connection.execute("DELETE FROM comparison WHERE wallet_position > $1", &[position.into()])?;
+        suspect_restore(connection, now)?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@
 //!   a posting without a row: FORGOTTEN, until the database has booked it again
 //! ```
 
-use super::{Connection, DatabaseError, Row, Value, statements};
+use super::{Connection, DatabaseError, Row, Value, statements, wallet_bookmark};
 use crate::books::{Cause, Operation};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
@@ -147,25 +147,42 @@ fn insert(
     connection.execute(sql, &values).map(drop)
 }
 
+/// One request for an operation. Several instances can have one in flight at a time.
+#[derive(Clone, Debug)]
+pub(crate) struct Attempt {
+    operation: Operation,
+    /// How many responses for the operation were stored before this attempt was planned.
+    answers: i64,
+}
+
 /// Records an operation before it is sent.
 pub(crate) fn plan(
     connection: &mut Connection,
     operation: &Operation,
     now: Time,
-) -> Result<(), DatabaseError> {
-    insert(connection, operation, State::Planned, None, now)
+) -> Result<Attempt, DatabaseError> {
+    insert(connection, operation, State::Planned, None, now)?;
+    let sql = "SELECT answers FROM wallet_operation WHERE transaction_id = $1 AND kind = $2";
+    let answers = connection.count(sql, &[(&operation.id).into(), operation.kind.into()])?;
+    Ok(Attempt { operation: operation.clone(), answers })
 }
 
-/// Records that the result of a request is being stored, whatever that result is.
+/// Records that the result of an attempt is being stored, whatever that result is. Returns `false` if the result
+/// is stale: another attempt's was stored since this one was planned, or the database was restored to before the plan.
 pub(crate) fn answer(
     connection: &mut Connection,
-    operation: &Operation,
+    Attempt { operation, answers }: &Attempt,
     now: Time,
-) -> Result<(), DatabaseError> {
+) -> Result<bool, DatabaseError> {
+    let counted = connection.execute(
+        "UPDATE wallet_operation SET answers = answers + 1 WHERE transaction_id = $1 AND kind = $2 AND answers = $3",
+        &[(&operation.id).into(), operation.kind.into(), (*answers).into()],
+    )?;
     let sql =
         "UPDATE wallet_operation SET operation_state = 'ANSWERED', version = version + 1, executed_at = $3
                WHERE transaction_id = $1 AND kind = $2 AND operation_state IN ('PLANNED', 'ANSWERED')";
-    connection.execute(sql, &[(&operation.id).into(), operation.kind.into(), now.into()]).map(drop)
+    connection.execute(sql, &[(&operation.id).into(), operation.kind.into(), now.into()])?;
+    Ok(counted > 0)
 }
 
 /// Records the loss of an operation that an earlier release has sent.
@@ -195,6 +212,9 @@ pub(crate) fn record_posted(
     );
     for (_, posted) in page.iter().filter(|_| has_forgotten) {
         connection.execute(sql, &[(&posted.id).into(), posted.kind.into()])?;
+    }
+    if has_forgotten {
+        wallet_bookmark::suspect_restore(connection, now)?;
     }
     Ok(())
 }
@@ -251,6 +271,18 @@ pub(crate) fn set_state(
     Ok(())
 }
 
+/// Resolves a forgotten marker, whose release the database has taken over. It has no ledger entry that could show that.
+pub(crate) fn accept_marker(
+    connection: &mut Connection,
+    marker: &Operation,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let stored = load(connection, &marker.id, marker.kind)?.filter(|stored| stored.state == State::Forgotten);
+    let Some(stored) = stored else { return Ok(()) };
+    close_mismatch(connection, stored.mismatch.as_deref(), now)?;
+    set_state(connection, &stored, State::Executed, Some((stored.position, stored.executed_at)))
+}
+
 /// Hands a lost or forgotten operation over to staff. From then on, only the open mismatch stops money.
 pub(crate) fn hand_over(
     connection: &mut Connection,
@@ -276,6 +308,15 @@ pub(crate) fn load(
 ) -> Result<Option<Recorded>, DatabaseError> {
     Ok(query(connection, select!("WHERE transaction_id = $1 AND kind = $2"), &[id.into(), kind.into()])?
         .pop())
+}
+
+/// Loads one operation, and locks its row until the transaction ends.
+pub(crate) fn lock(
+    connection: &mut Connection,
+    operation: &Operation,
+) -> Result<Option<Recorded>, DatabaseError> {
+    let sql = select!("WHERE transaction_id = $1 AND kind = $2 {lock}");
+    Ok(query(connection, sql, &[(&operation.id).into(), operation.kind.into()])?.pop())
 }
 
 /// The answered, lost or forgotten operations in their original order, except those whose mismatch staff have

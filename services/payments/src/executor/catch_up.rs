@@ -12,6 +12,7 @@ use crate::time::Time;
 use futures_util::future::{join_all, select_all};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// When catch-up begins, the executor pauses all work for up to this long while the provider's lists of
 /// refunds, disputes and so on are read. Reading them usually takes a fraction of this time. The first
@@ -27,10 +28,19 @@ const LISTING_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The progress of reading the provider's list endpoints to find activity that the database has missed.
 #[derive(Debug)]
-pub struct CatchUp(Mutex<State>);
+pub struct CatchUp {
+    state: Mutex<State>,
+    /// Wakes the task that reads the lists when a new round begins.
+    new_round: Notify,
+}
 
 #[derive(Debug)]
 struct State {
+    /// It counts how often catch-up has started over. A reading that began in an earlier round may precede a restore,
+    /// and does not count.
+    round: u64,
+    /// The stored time of the last sign of a restore, as of the beginning of this round.
+    restore_suspected_at: Option<Time>,
     began: Time,
     /// The error from the setup that precedes reading the provider's lists, such as a failure to open the
     /// service's wallet accounts.
@@ -41,7 +51,12 @@ struct State {
 
 impl State {
     fn new(began: Time) -> Self {
-        Self { began, obstacle: None, unread: Listing::ALL.map(|listing| (listing, None)).to_vec() }
+        let unread = Listing::ALL.map(|listing| (listing, None)).to_vec();
+        Self { round: 0, restore_suspected_at: None, began, obstacle: None, unread }
+    }
+
+    fn start_over(&mut self, restore_suspected_at: Option<Time>, now: Time) {
+        *self = Self { round: self.round + 1, restore_suspected_at, ..Self::new(now) };
     }
 }
 
@@ -49,11 +64,30 @@ impl CatchUp {
     /// Creates the initial state, in which no list has been read.
     #[must_use]
     pub fn new(now: Time) -> Self {
-        Self(Mutex::new(State::new(now)))
+        Self { state: Mutex::new(State::new(now)), new_round: Notify::new() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts all lists as unread again, unless this round already began after the sign of a restore that was stored at
+    /// `suspected_at`. An earlier time counts as a new sign too, since only a restored database can have one.
+    pub(crate) fn start_over_after(&self, suspected_at: Option<Time>, now: Time) {
+        let mut state = self.state();
+        if state.restore_suspected_at != suspected_at {
+            // The first sign that a process sees is normally older than the process. Checkouts that it has created itself
+            // need not wait for that.
+            let began = if state.round == 0 && !state.unread.is_empty() { state.began } else { now };
+            state.start_over(suspected_at, began);
+            self.new_round.notify_one();
+        }
+    }
+
+    async fn end_of(&self, round: u64) {
+        while self.state().round == round {
+            self.new_round.notified().await;
+        }
     }
 
     pub(super) fn has_read(&self, listing: Listing) -> bool {
@@ -100,7 +134,7 @@ impl CatchUp {
     }
 }
 
-/// Runs catch-up, and restarts it whenever a database restore is detected.
+/// Runs catch-up, and restarts it whenever the wallet or the database may have been restored.
 pub(super) async fn run(app: Arc<App>) {
     loop {
         while let Err(reason) = prepare(&app).await {
@@ -112,14 +146,26 @@ pub(super) async fn run(app: Arc<App>) {
         // Learn which operations a restored database has forgotten before any is replayed, or its date would be
         // lost. A failure does not hold sales up.
         crate::books::watch(&app).await;
-        // Read the checkout sessions first, because refunds and disputes are matched to their payments.
-        let pages = attempt(&app, Listing::Pages).await;
-        let others = join_all(Listing::ALL[1..].iter().map(|listing| attempt(&app, *listing))).await;
-        let first = Listing::ALL.into_iter().zip([pages].into_iter().chain(others));
-        let followers = select_all(first.map(|(listing, until)| Box::pin(follow(&app, listing, until))));
-        tokio::select! { _ = followers => {}, () = check_hourly(&app) => {} }
-        *app.catch_up.state() = State::new(app.now());
+        let round = app.catch_up.state().round;
+        tokio::select! {
+            () = follow_all(&app, round) => {
+                let mut state = app.catch_up.state();
+                let suspected_at = state.restore_suspected_at;
+                state.start_over(suspected_at, app.now());
+            }
+            () = app.catch_up.end_of(round) => {}
+        }
     }
+}
+
+/// Reads and then follows all lists. Returns only when a stored watermark shows that the database was restored.
+async fn follow_all(app: &App, round: u64) {
+    // Read the checkout sessions first, because refunds and disputes are matched to their payments.
+    let pages = attempt(app, round, Listing::Pages).await;
+    let others = join_all(Listing::ALL[1..].iter().map(|listing| attempt(app, round, *listing))).await;
+    let first = Listing::ALL.into_iter().zip([pages].into_iter().chain(others));
+    let followers = select_all(first.map(|(listing, until)| Box::pin(follow(app, round, listing, until))));
+    tokio::select! { _ = followers => {}, () = check_hourly(app) => {} }
 }
 
 /// Reads what the database lacks of each of the provider's lists, once. It serves a repair, which must not
@@ -151,9 +197,13 @@ async fn check_hourly(app: &App) {
 
 /// Makes one attempt to read the unread part of a list. On success, returns the time up to which the list is
 /// now known.
-async fn attempt(app: &App, listing: Listing) -> Option<Time> {
+async fn attempt(app: &App, round: u64, listing: Listing) -> Option<Time> {
     let result = lists::read_missing(app, listing).await;
-    let unread = &mut app.catch_up.state().unread;
+    let mut state = app.catch_up.state();
+    if state.round != round {
+        return None;
+    }
+    let unread = &mut state.unread;
     unread.retain(|(other, _)| *other != listing);
     match &result {
         Ok(_) if unread.is_empty() => tracing::info!("the provider's lists are read"),
@@ -170,7 +220,7 @@ async fn attempt(app: &App, listing: Listing) -> Option<Time> {
 /// Keeps the database up to date with one of the provider's lists. Retries the initial read until it
 /// succeeds, then periodically advances the list's stored watermark and, except for checkout sessions,
 /// rereads the list. Returns only on detecting a database restore.
-async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
+async fn follow(app: &App, round: u64, listing: Listing, mut first: Option<Time>) {
     let mut pause = FIRST_PAUSE;
     let mut noted = loop {
         if let Some(until) = first {
@@ -178,7 +228,7 @@ async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
         }
         tokio::time::sleep(pause).await;
         pause = (2 * pause).min(LONGEST_PAUSE);
-        first = attempt(app, listing).await;
+        first = attempt(app, round, listing).await;
     };
     // The first periodic reread looks back two intervals, because the previous process may have exited just
     // before its own next reread was due.

@@ -3,7 +3,7 @@
 use super::flows::{Flow, House, unanswered};
 use super::{App, DEBTS, FEES, HELD, provider_calls};
 use crate::books::cause::{DisputeCause, Payer, debtor_id};
-use crate::books::{Cause, Effect, Operation};
+use crate::books::{Cause, Effect, Operation, Waiting};
 use crate::database::alerts::Alert;
 use crate::database::stories::{Fact, Note};
 use crate::database::{Connection, DatabaseError, debtors, disputes, holds};
@@ -40,7 +40,7 @@ impl Flow for Dispute {
         events::publish_dispute(connection, before, self, now)
     }
 
-    fn plan(&mut self, now: Time) -> Option<Action> {
+    fn plan(&mut self, now: Time, _: &Waiting) -> Option<Action> {
         Self::plan(self, now)
     }
 
@@ -274,12 +274,11 @@ async fn from_hold(dispute: &Dispute, app: &App, index: usize, step: &str) -> Re
     let known = app.wallet.find(&part.transaction_id(&dispute.id, step)).await?;
     let paid = |(account, amount): &(String, Amount)| if account == HELD { -*amount } else { Amount::ZERO };
     let recorded = known.map(|known| known.state.map_or(Amount::ZERO, |_| known.legs.iter().map(paid).sum()));
-    let (id, clearing, now) = (dispute.id.clone(), app.clearing(), app.now());
+    let (planned, clearing, now) = (dispute.clone(), app.clearing(), app.now());
     let reserve = move |connection: &mut Connection| {
-        disputes::reserve_from_hold(connection, (&id, index), recorded, &clearing, now)
+        disputes::reserve_from_hold(connection, (&planned, index), recorded, &clearing, now)
     };
-    let unpaid = || NoAnswer { reason: format!("the order {} is not credited yet", part.order), wait: None };
-    app.database.run(reserve).await.map_err(failed)?.ok_or_else(unpaid)
+    app.database.run(reserve).await.map_err(failed)?.map_err(|reason| NoAnswer { reason, wait: None })
 }
 
 /// Debits the order's hold if it has money, and otherwise the account. Whatever is missing becomes a debt, which is
@@ -395,7 +394,7 @@ impl Flow for Debtor {
         if before == self { Ok(()) } else { debtors::store(connection, before, self, now) }
     }
 
-    fn plan(&mut self, now: Time) -> Option<Collect> {
+    fn plan(&mut self, now: Time, _: &Waiting) -> Option<Collect> {
         Self::plan(self, now)
     }
 

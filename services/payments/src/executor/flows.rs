@@ -7,7 +7,7 @@
 use super::leases::LEASE;
 use super::steps::{self, Next, Turn};
 use super::{App, CONCURRENCY};
-use crate::books::Effect;
+use crate::books::{Effect, Waiting};
 use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError};
 use crate::dispute::Dispute;
@@ -46,7 +46,10 @@ pub(crate) trait Flow: Clone + Send + Sync + 'static {
         house: &House,
         now: Time,
     ) -> Result<(), DatabaseError>;
-    fn plan(&mut self, now: Time) -> Option<Self::Action>;
+    /// The next action. It is one of those in `waiting` only if no other can come first.
+    fn plan(&mut self, now: Time, waiting: &Waiting) -> Option<Self::Action>;
+    /// Records why the next action is delayed, or that it is being performed.
+    fn set_obstacle(&mut self, _: Option<String>) {}
     fn handle(&mut self, now: Time, input: Self::Input);
     fn stopped(&self) -> Option<&str>;
     /// Describes an action for the flow's history.
@@ -143,11 +146,15 @@ fn advance<F: Flow>(
         after.handle(now, input);
     }
     let unplanned = after.clone();
-    let action = after.plan(now);
+    let action = after.plan(now, &turn.waiting);
     let effect = action.as_ref().map(|action| after.effect(action, house)).unwrap_or_default();
     if !turn.admits(&effect) {
         // Planning counts a request as sent, and uses up the lookup at the provider that must precede it.
         after = unplanned;
+    }
+    let must_wait = turn.waiting.has(&effect);
+    if must_wait || (action.is_some() && turn.admits(&effect)) {
+        after.set_obstacle(turn.waiting.reason.clone().filter(|_| must_wait));
     }
     after.store(&before, connection, house, now)?;
     let until = if action.is_some() { now.after(LEASE) } else { Time(0) };
@@ -155,7 +162,7 @@ fn advance<F: Flow>(
     if let Some(reason) = after.stopped().filter(|_| before.stopped().is_none()) {
         tracing::error!(kind = F::KIND, id, "it is stopped: {reason}");
     }
-    let Some(action) = action else { return Ok(Next::Nothing) };
+    let Some(action) = action.filter(|_| !must_wait) else { return Ok(Next::Nothing) };
     if !turn.admits(&effect) {
         return Ok(Next::Admit(effect));
     }

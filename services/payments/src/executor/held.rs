@@ -3,12 +3,13 @@
 
 use super::App;
 use crate::database::{Connection, DatabaseError, ledger_entries, refunds};
-use crate::money::Amount;
+use crate::money::{Amount, Currency};
 use crate::pay_in::{Checkout, Held, Order};
 use crate::policies::HoldBack;
 use crate::time::Time;
 use crate::wallet::{HttpWallet, LegsTransfer, NoAnswer, Transfer, WalletAnswer};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The account in which sellers' proceeds wait, as cover for chargebacks or at a shop's request.
 pub const HELD: &str = "payments-held";
@@ -42,13 +43,38 @@ pub(super) fn hold_back(
     Ok(())
 }
 
-/// The amount that an already executed transfer moved to the held account, or `None` if the wallet has not
-/// executed it. After a database restore, the same transfer may be planned with a different split, and the
-/// wallet's version is authoritative.
-pub(super) async fn held_before(app: &App, transaction_id: &str) -> Result<Option<Amount>, NoAnswer> {
-    let known = app.wallet.find(transaction_id).await?.filter(|known| known.state.is_some());
-    let part = |(account, amount): &(String, Amount)| if account == HELD { *amount } else { Amount::ZERO };
-    Ok(known.map(|known| known.legs.iter().map(part).sum()))
+/// The legs of a transfer that the wallet has already executed. After a database restore, the same transfer may be
+/// planned with a different split, and the wallet's version is authoritative.
+#[derive(Debug)]
+pub(super) struct Executed(Vec<(String, Amount)>);
+
+impl Executed {
+    /// Returns `None` if the wallet has not executed the transfer.
+    pub(super) async fn find(app: &App, transaction_id: &str) -> Result<Option<Self>, NoAnswer> {
+        let known = app.wallet.find(transaction_id).await?.filter(|known| known.state.is_some());
+        Ok(known.map(|known| Self(known.legs)))
+    }
+
+    /// The amount that `account` has paid or received.
+    pub(super) fn part_of(&self, account: &str) -> Amount {
+        self.0.iter().filter(|(name, _)| name == account).map(|(_, amount)| *amount).sum::<Amount>().abs()
+    }
+}
+
+/// Places the hold of a [`marker`].
+pub(crate) async fn place_marker(wallet: &HttpWallet, transfer: &Transfer) -> WalletAnswer {
+    wallet.hold(transfer, Some(Duration::from_secs(1))).await
+}
+
+/// What the [marker](crate::pay_in::Release::marker_id) with this id reserves until it expires.
+pub(crate) fn marker(transaction_id: String, clearing: String, currency: Currency) -> Transfer {
+    Transfer {
+        transaction_id,
+        from: clearing,
+        to: HELD.to_owned(),
+        amount: Amount::from_minor(1, currency),
+        currency,
+    }
 }
 
 /// The held money that has funded a refund which became a debt, if the wallet has its transfers.
@@ -58,8 +84,8 @@ pub(super) async fn held_for_owed_refund(
     refund: &str,
 ) -> Result<Option<Amount>, NoAnswer> {
     for kind in ["refunded-held", "owed-refund"] {
-        if let Some(held) = held_before(app, &refunds::sent_entry_id(kind, checkout, refund)).await? {
-            return Ok(Some(held));
+        if let Some(executed) = Executed::find(app, &refunds::sent_entry_id(kind, checkout, refund)).await? {
+            return Ok(Some(executed.part_of(HELD)));
         }
     }
     Ok(None)

@@ -1,7 +1,7 @@
 //! Pages through one of the provider's list endpoints, and processes each object as if a webhook had reported
 //! it.
 
-use super::{App, receive, send};
+use super::{App, leases, receive, send};
 use crate::database::readings::{self, Reading};
 use crate::database::{Connection, DatabaseError, checkouts};
 use crate::pay_in::Input;
@@ -78,22 +78,28 @@ async fn read(app: &App, listing: Listing, reading: Reading, stores_position: bo
             }
         };
         after.clone_from(&sweep.next);
-        let (clearing, provider, now) = (app.clearing(), app.provider_name.clone(), app.now());
-        let store = move |connection: &mut Connection| {
-            // Events for an unknown checkout are stored, and replayed when the shop resends that checkout.
-            for (event, content) in &sweep.events {
-                if !is_known(connection, event)? {
-                    receive(connection, &provider, event, content, &clearing, now)?;
+        // One transaction locks the subjects of a whole page, so it can deadlock with another instance's, and is then
+        // repeated.
+        let store = |now| {
+            let (clearing, provider, sweep) = (app.clearing(), app.provider_name.clone(), sweep.clone());
+            move |connection: &mut Connection| {
+                // Events for an unknown checkout are stored, and replayed when the shop resends that checkout.
+                for (event, content) in &sweep.events {
+                    if !is_known(connection, event)? {
+                        receive(connection, &provider, event, content, &clearing, now)?;
+                    }
+                }
+                let key = readings::key(&provider, listing);
+                match sweep.next {
+                    _ if !stores_position => Ok(true),
+                    Some(last) => {
+                        readings::set_position(connection, &key, Some((began, last))).map(|()| true)
+                    }
+                    None => readings::advance(connection, &key, since, began),
                 }
             }
-            let key = readings::key(&provider, listing);
-            match sweep.next {
-                _ if !stores_position => Ok(true),
-                Some(last) => readings::set_position(connection, &key, Some((began, last))).map(|()| true),
-                None => readings::advance(connection, &key, since, began),
-            }
         };
-        if !app.database.run(store).await.map_err(|error| error.to_string())? {
+        if !leases::store(app, store).await.map_err(|error| error.to_string())? {
             return Err("an older backup was restored meanwhile".to_owned());
         }
         app.wake.notify_one();

@@ -2,7 +2,7 @@
 
 use super::events::replay_refunds;
 use super::flows::unanswered;
-use super::held::{held_before, held_for_owed_refund, hold_back, move_money};
+use super::held::{Executed, held_for_owed_refund, hold_back, marker, move_money, place_marker};
 use super::leases::LEASE;
 use super::steps::{self, Next, Turn};
 use super::{App, HELD, provider_calls, seller_checks};
@@ -13,7 +13,7 @@ use crate::money::Amount;
 use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund, RefundState, Release};
 use crate::shop_webhooks::events;
 use crate::time::Time;
-use crate::wallet::{HttpWallet, NoAnswer, Transfer, WalletAnswer};
+use crate::wallet::{HttpWallet, NoAnswer, OperationKind, Transfer, WalletAnswer};
 use std::sync::Arc;
 
 /// Applies the last response to a checkout, plans the next action, persists the new state, and queues the
@@ -44,12 +44,12 @@ fn advance(
     }
     replay_refunds(connection, provider, &mut checkout, now)?;
     let mut unplanned = checkout.refunds.clone();
-    let mut action = checkout.plan(now);
+    let mut action = checkout.plan_around(now, &turn.waiting);
     // Stored webhooks about unknown refunds can be applied only once every order has its final state.
     // Planning may have just brought that about, so try them again.
     if action.is_none() && replay_refunds(connection, provider, &mut checkout, now)? {
         unplanned.clone_from(&checkout.refunds);
-        action = checkout.plan(now);
+        action = checkout.plan_around(now, &turn.waiting);
     }
     let effect = action.as_ref().map(|action| effect_of(&checkout, action)).unwrap_or_default();
     if effect == Effect::Provider && !turn.admits(&effect) {
@@ -66,10 +66,13 @@ fn advance(
     }
     checkouts::store(connection, &before, &checkout, clearing, now)?;
     events::publish(connection, &before, &checkout, now)?;
-    let until = if action.is_some() { now.after(LEASE) } else { Time(0) };
+    let until = if action.is_some() || turn.waiting.reason.is_some() { now.after(LEASE) } else { Time(0) };
     checkouts::lease(connection, id, until)?;
     if let Some(reason) = checkout.stopped.as_ref().filter(|_| before.stopped.is_none()) {
         tracing::error!(checkout = id, "a payment is stopped: {reason}");
+    }
+    if let Some(reason) = checkout.refused_release().filter(|_| before.refused_release().is_none()) {
+        tracing::error!(checkout = id, "{reason}");
     }
     let is_fault = |code| matches!(code, FailureCode::ProviderRefused | FailureCode::WalletRefused);
     if let Some(failure) =
@@ -116,6 +119,14 @@ fn effect_of(of: &Checkout, action: &Action) -> Effect {
             let cause = Cause::of_release(checkout, order.clone(), release);
             return Effect::Wallet(Operation::transfer(release.transaction_id(order), cause));
         }
+        Action::MarkRelease { order, release } => {
+            let cause = Cause::EndOfHold { checkout, order: order.clone(), release: release.name.clone() };
+            return Effect::Wallet(Operation {
+                id: release.marker_id(order),
+                kind: OperationKind::Hold,
+                cause,
+            });
+        }
         Action::Debit { number, transaction_id, .. } => {
             let (order, refund) = refund(number);
             (transaction_id, Cause::Refund { checkout, order, refund })
@@ -149,10 +160,14 @@ fn describe(action: &Action) -> Note {
         }
         Action::ReleaseHold { order, seller, release } => {
             format!(
-                "transfer the release {} of {order} to {seller} ({})",
+                "transfer the release {} of {order} to {} ({})",
                 release.name,
+                release.recipient.as_ref().unwrap_or(seller),
                 release.transaction_id(order)
             )
+        }
+        Action::MarkRelease { order, release } => {
+            format!("record that the hold of {order} has ended ({})", release.marker_id(order))
         }
         Action::Debit { number, seller, transaction_id, .. } => {
             format!("take the money for refund {number} from {seller} ({transaction_id})")
@@ -167,9 +182,10 @@ fn describe(action: &Action) -> Note {
         Action::OpenSession { .. } | Action::AskSession { .. } | Action::ExpireSession { .. } => {
             (Fact::AskedProvider, None)
         }
-        Action::Credit { .. } | Action::Release { .. } | Action::ReleaseHold { .. } => {
-            (Fact::AskedWallet, None)
-        }
+        Action::Credit { .. }
+        | Action::Release { .. }
+        | Action::ReleaseHold { .. }
+        | Action::MarkRelease { .. } => (Fact::AskedWallet, None),
         Action::Debit { number, .. } | Action::Repay { number, .. } => (Fact::AskedWallet, Some(*number)),
         Action::FindRefund { number, .. } | Action::SendRefund { number, .. } => {
             (Fact::AskedProvider, Some(*number))
@@ -207,7 +223,8 @@ fn transfer_of(app: &App, checkout: &Checkout, action: &Action) -> Option<Transf
             (HELD.to_owned(), seller.clone(), amount, transaction_id)
         }
         Action::ReleaseHold { order, seller, release } => {
-            (HELD.to_owned(), seller.clone(), &release.amount, &release.transaction_id(order))
+            let recipient = release.recipient.as_ref().unwrap_or(seller).clone();
+            (HELD.to_owned(), recipient, &release.amount, &release.transaction_id(order))
         }
         _ => return None,
     };
@@ -241,15 +258,16 @@ async fn move_in_wallet(
     // After a database restore, the wallet may already have executed this transfer with a different held-back
     // amount, so look it up first.
     let known = if holds_back || !matches!(action, Action::Credit { .. }) || !held.is_zero() {
-        held_before(app, &transfer.transaction_id).await
+        Executed::find(app, &transfer.transaction_id).await
     } else {
         Ok(None)
     };
-    let (answer, held_before) = match known {
+    let (answer, executed) = match known {
         Ok(None) => (move_money(app, wallet, transfer, order, commission, held).await, None),
-        Ok(held_before) => (WalletAnswer::Done, held_before),
+        Ok(executed) => (WalletAnswer::Done, executed),
         Err(NoAnswer { reason, wait }) => (WalletAnswer::Unanswered { reason, wait }, None),
     };
+    let held_before = executed.as_ref().map(|executed| executed.part_of(HELD));
     match action {
         Action::Credit { order, transaction_id, .. } => {
             let (order, transaction_id) = (order.clone(), transaction_id.clone());
@@ -261,7 +279,7 @@ async fn move_in_wallet(
             answer_of(answer, done, |reason| Input::ReleaseRefused { order: order.clone(), reason })
         }
         Action::ReleaseHold { order, release, .. } => {
-            let amount = held_before.map_or(release.amount, Amount::abs);
+            let amount = held_before.unwrap_or(release.amount);
             let done = Input::HoldReleased {
                 order: order.clone(),
                 release: Release { amount, is_done: true, ..release.clone() },
@@ -272,7 +290,7 @@ async fn move_in_wallet(
                 reason,
             })
         }
-        Action::Debit { number, .. } => debit_answer(app, checkout, *number, answer, held_before).await,
+        Action::Debit { number, .. } => debit_answer(app, checkout, *number, answer, executed).await,
         Action::Repay { number, .. } => {
             answer_of(answer, Input::Repaid(*number), |_| Input::RepaymentRefused(*number))
         }
@@ -283,29 +301,33 @@ async fn move_in_wallet(
     }
 }
 
-/// Converts the wallet's response to a refund's debit. How much of it a requested hold has funded depends on the
-/// releases before it, which a restored database may have forgotten, so the wallet's amount counts.
+/// Converts the wallet's response to a refund's debit. The parts that held money and the commission have funded depend on
+/// earlier releases and refunds, which a restored database may have forgotten, so the wallet's amounts count.
 async fn debit_answer(
     app: &App,
     checkout: &Checkout,
     number: u32,
     mut answer: WalletAnswer,
-    mut recorded: Option<Amount>,
+    executed: Option<Executed>,
 ) -> (Input, Note) {
-    let has_hold = |refund: &&Refund| {
-        refund.order.as_deref().and_then(|id| checkout.order(id)).is_some_and(|order| order.hold.is_some())
-    };
-    let refund = refund_of(checkout, number).filter(has_hold);
-    if let (Some(refund), WalletAnswer::Refused(_)) = (refund, &answer) {
+    let refund = refund_of(checkout, number);
+    let order = refund.and_then(|refund| checkout.order(refund.order.as_deref()?));
+    let mut held = executed.as_ref().map(|executed| executed.part_of(HELD));
+    let may_be_held = order.is_some_and(|order| order.hold.is_some() || order.held.is_some());
+    if let (Some(refund), WalletAnswer::Refused(_)) = (refund.filter(|_| may_be_held), &answer) {
         match held_for_owed_refund(app, &checkout.id, &refund.name).await {
-            Ok(held) => recorded = held,
+            Ok(recorded) => held = recorded,
             Err(NoAnswer { reason, wait }) => answer = WalletAnswer::Unanswered { reason, wait },
         }
     }
+    // If the marketplace is also the seller, the legs do not tell its two parts apart.
+    let marketplace =
+        order.and_then(|order| order.commission.as_ref().filter(|it| it.account != order.seller));
+    let commission = executed.zip(marketplace).map(|(executed, it)| executed.part_of(&it.account));
     let (input, note) =
         answer_of(answer, Input::Debited(number), |reason| Input::DebitRefused(number, reason));
-    match refund.and(recorded) {
-        Some(held) => (Input::DebitRecorded { number, held: held.abs(), answer: Box::new(input) }, note),
+    match held {
+        Some(held) => (Input::DebitRecorded { number, held, commission, answer: Box::new(input) }, note),
         None => (input, note),
     }
 }
@@ -336,6 +358,12 @@ async fn carry_out(app: &App, wallet: &HttpWallet, checkout: &Checkout, action: 
         return move_in_wallet(app, wallet, checkout, action, transfer).await;
     }
     let obstacle = match action {
+        Action::MarkRelease { order, release } => {
+            let marker = marker(release.marker_id(order), app.clearing(), checkout.currency);
+            let marked = Input::ReleaseMarked { order: order.clone(), name: release.name.clone() };
+            // A marker only matters after a restore, so its rejection is no reason to stop the checkout.
+            return answer_of(place_marker(wallet, &marker).await, marked.clone(), |_| marked);
+        }
         Action::OpenSession { number, .. } => seller_checks::obstacle(app, checkout, *number).await,
         Action::FindRefund { number, .. } => has_ended(app, checkout, *number).await,
         _ => None,

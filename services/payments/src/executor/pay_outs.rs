@@ -5,7 +5,7 @@
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, is_own_account, provider_calls};
-use crate::books::{Cause, Effect, Operation};
+use crate::books::{Cause, Effect, Operation, Waiting};
 use crate::database::stories::{Fact, Note};
 use crate::database::{
     Connection, DatabaseError, account_checks, connected_accounts, debtors, disputes, ledger_entries,
@@ -45,8 +45,12 @@ impl Flow for PayOut {
         events::publish_pay_out(connection, before, self, now)
     }
 
-    fn plan(&mut self, now: Time) -> Option<Action> {
-        Self::plan(self, now)
+    fn plan(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
+        self.plan_around(now, waiting)
+    }
+
+    fn set_obstacle(&mut self, obstacle: Option<String>) {
+        self.obstacle = obstacle;
     }
 
     fn handle(&mut self, now: Time, input: Input) {
@@ -206,7 +210,13 @@ async fn hold(pay_out: &PayOut, app: &App, wallet: &HttpWallet) -> Result<Input,
     if pay_out.provider <= ProviderState::Refused
         && let Some(answer) = rejection(pay_out, app).await?
     {
-        return Ok(answer);
+        // Another instance may have passed the checks a moment ago, and its hold may even be why the funds are missing
+        // now. Block the id before rejecting the pay-out, or that hold would reserve the money forever.
+        app.wallet.block(&pay_out.hold_id()).await?;
+        return Ok(find_hold(pay_out, app)
+            .await?
+            .filter(|known| matches!(known, Input::Hold(..)))
+            .unwrap_or(answer));
     }
     let transfer = Transfer {
         transaction_id: pay_out.hold_id(),

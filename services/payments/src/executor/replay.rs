@@ -16,12 +16,12 @@ use std::sync::Arc;
 pub(crate) async fn replay(app: &Arc<App>, cause: &Cause, currency: Currency) -> Result<(), DatabaseError> {
     let id = cause.subject().to_owned();
     match cause {
+        Cause::Release { order, .. } => replay_checkout(app, id, Some(order.clone())).await,
         Cause::Sale { .. }
-        | Cause::Release { .. }
         | Cause::HoldRelease { .. }
         | Cause::Refund { .. }
         | Cause::FailedRefund { .. }
-        | Cause::RefundWithoutSeller { .. } => replay_checkout(app, id).await,
+        | Cause::RefundWithoutSeller { .. } => replay_checkout(app, id, None).await,
         Cause::PayOut { .. } | Cause::ReturnedPayOut { .. } => replay_flow(app, id, PayOut::resume).await,
         Cause::Dispute(_) => replay_flow(app, id, Dispute::resume).await,
         Cause::DebtCollection { .. } => {
@@ -38,12 +38,17 @@ pub(crate) async fn replay(app: &Arc<App>, cause: &Cause, currency: Currency) ->
     }
 }
 
-async fn replay_checkout(app: &Arc<App>, id: String) -> Result<(), DatabaseError> {
+/// `released` is the order whose held-back money the forgotten operation has released. Staff must have resent that
+/// release, if the wallet had rejected it.
+async fn replay_checkout(app: &Arc<App>, id: String, released: Option<String>) -> Result<(), DatabaseError> {
     let (wanted, clearing, now) = (id.clone(), app.clearing(), app.now());
     let resume = move |connection: &mut Connection| {
         let Some(before) = checkouts::load(connection, &wanted)? else { return Ok(()) };
         let mut after = before.clone();
         after.resume(now);
+        for order in after.orders.iter_mut().filter(|order| Some(&order.id) == released.as_ref()) {
+            order.refusal = None;
+        }
         checkouts::store(connection, &before, &after, &clearing, now)
     };
     app.database.run(resume).await?;

@@ -2,11 +2,15 @@
 //!
 //! One database transaction applies the last response, and plans the next action. The action is performed only
 //! after the commit, so a crash at any point leaves a state from which another process can continue. An action
-//! that moves money is first shown to [`books::admit`]. If it must wait, the lease expires, and it is planned
-//! again then, without counting as a failure.
+//! that moves money is first shown to [`books::admit`]. If it must wait, the other actions are tried. It is
+//! planned again when the lease has expired, without counting as a failure.
+//!
+//! After a lease has expired, two workers can send the same operation to the wallet. Only the first response is
+//! applied. The second would be taken for that of the next operation, or count one rejection twice.
 
-use super::{App, leases};
-use crate::books::{self, Effect};
+use super::App;
+use super::leases::{self, LEASE};
+use crate::books::{self, Effect, Waiting};
 use crate::database::stories::Note;
 use crate::database::{Connection, DatabaseError, wallet_operations};
 use crate::time::Time;
@@ -18,6 +22,7 @@ pub(super) struct Turn<I> {
     pub(super) answered: Option<(I, Note)>,
     /// The effect that has just been admitted.
     admitted: Effect,
+    pub(super) waiting: Waiting,
     pub(super) now: Time,
 }
 
@@ -30,7 +35,7 @@ impl<I> Turn<I> {
 
 /// The result of one step's transaction.
 pub(super) enum Next<T> {
-    /// No action is due.
+    /// No action is due, or all that are due must wait.
     Nothing,
     /// The next action has an effect that must be admitted first.
     Admit(Effect),
@@ -38,7 +43,7 @@ pub(super) enum Next<T> {
     Perform(T, Effect),
 }
 
-/// Runs steps until no action is due, or the next one must wait. `lease` is the SQL that renews the lease on
+/// Runs steps until no action is due that may be performed. `lease` is the SQL that renews the lease on
 /// the row `id`.
 pub(super) async fn run<T, I, P>(
     app: &App,
@@ -51,36 +56,41 @@ where
     I: Clone + Send + 'static,
     P: Future<Output = (I, Note)>,
 {
-    let (mut answered, mut performed, mut admitted) = (None, Effect::None, Effect::None);
+    let (mut answered, mut attempt, mut admitted) = (None, None, Effect::None);
+    let mut waiting = Waiting::default();
     loop {
-        let transaction = |now| {
-            let turn = Turn { answered: answered.clone(), admitted: admitted.clone(), now };
-            let (step, performed) = (step.clone(), performed.clone());
+        let transaction = |now: Time| {
+            let (answered, admitted, waiting) = (answered.clone(), admitted.clone(), waiting.clone());
+            let mut turn = Turn { answered, admitted, waiting, now };
+            let (step, attempt, id) = (step.clone(), attempt.clone(), id.to_owned());
             move |connection: &mut Connection| {
+                if let Some(attempt) = &attempt {
+                    // Lock the subject's row before the operation's, as planning does, so that the two cannot deadlock.
+                    connection.execute(lease, &[id.into(), now.after(LEASE).into()])?;
+                    if !wallet_operations::answer(connection, attempt, now)? {
+                        turn.answered = None;
+                    }
+                }
                 let next = step(connection, turn)?;
-                if let Some(operation) = performed.operation() {
-                    wallet_operations::answer(connection, operation, now)?;
-                }
-                if let Next::Perform(_, effect) = &next
-                    && let Some(operation) = effect.operation()
-                {
-                    wallet_operations::plan(connection, operation, now)?;
-                }
-                Ok(next)
+                let operation = match &next {
+                    Next::Perform(_, effect) => effect.operation(),
+                    Next::Nothing | Next::Admit(_) => None,
+                };
+                let attempt = operation.map(|operation| wallet_operations::plan(connection, operation, now));
+                Ok((attempt.transpose()?, next))
             }
         };
-        (answered, performed, admitted) = match leases::store(app, transaction).await? {
+        let (planned, next) = leases::store(app, transaction).await?;
+        (answered, attempt, admitted) = (None, planned, Effect::None);
+        match next {
             Next::Nothing => return Ok(()),
-            Next::Admit(effect) => {
-                if !leases::renewed(app, lease, id, books::admit(app, &effect)).await {
-                    return Ok(());
-                }
-                (None, Effect::None, effect)
+            Next::Admit(effect) => match leases::renewed(app, lease, id, books::admit(app, &effect)).await {
+                Ok(()) => admitted = effect,
+                Err(reason) => waiting.add(effect, reason),
+            },
+            Next::Perform(action, effect) => {
+                answered = Some(leases::renewed(app, lease, id, perform(action, effect)).await);
             }
-            Next::Perform(planned, effect) => {
-                let answer = leases::renewed(app, lease, id, perform(planned, effect.clone())).await;
-                (Some(answer), effect, Effect::None)
-            }
-        };
+        }
     }
 }

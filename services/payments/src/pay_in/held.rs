@@ -4,6 +4,7 @@
 //! configured period, by which time most chargebacks have arrived.
 
 use super::{Action, Checkout, Order, OrderStatus};
+use crate::books::Waiting;
 use crate::ids::uuid_of;
 use crate::money::Amount;
 use crate::time::Time;
@@ -36,7 +37,7 @@ impl Order {
     #[must_use]
     pub fn held_until(&self) -> Option<Time> {
         let until = self.hold.as_ref().map_or(self.held.map(|held| held.until), |hold| hold.until);
-        until.filter(|_| !self.held_amount().is_zero())
+        until.filter(|_| !self.held_amount().is_zero() && self.release_refusal().is_none())
     }
 
     /// The id of the transfer that releases the held amount to the seller.
@@ -45,17 +46,19 @@ impl Order {
         uuid_of(&["release", &self.id, &self.refused_credits.to_string()])
     }
 
-    /// When the held amount is due for release. `None` if nothing is held, or if the rest of the order has
-    /// not been credited yet.
+    /// When the held amount is due for release. `None` if nothing is held, if the rest of the order has
+    /// not been credited yet, or if the wallet has rejected the release.
     pub(super) fn release_at(&self) -> Option<Time> {
-        let is_due = self.status == OrderStatus::Success && !self.held_amount().is_zero();
+        let is_due =
+            self.status == OrderStatus::Success && !self.held_amount().is_zero() && self.refusal.is_none();
         self.held.filter(|_| is_due).map(|held| held.until)
     }
 }
 
 impl Checkout {
-    pub(super) fn next_release(&self, now: Time) -> Option<Action> {
-        let order = self.orders.iter().find(|order| order.release_at().is_some_and(|at| at <= now))?;
+    pub(super) fn next_release(&self, now: Time, waiting: &Waiting) -> Option<Action> {
+        let mut due = self.orders.iter().filter(|order| order.release_at().is_some_and(|at| at <= now));
+        let order = due.find(|order| !waiting.has_id(&order.release_id()))?;
         Some(Action::Release {
             order: order.id.clone(),
             seller: order.seller.clone(),
@@ -71,14 +74,10 @@ impl Checkout {
         }
     }
 
-    pub(super) fn handle_release_rejection(&mut self, id: &str, reason: &str) {
+    pub(super) fn handle_release_rejection(&mut self, id: &str, reason: String) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
         order.refused_credits += 1;
-        let reason = format!(
-            "the wallet refuses to release the held money of {} to {} ({reason}): correct the account and resend",
-            order.id, order.seller
-        );
-        self.stop(reason);
+        order.refusal = Some(reason);
     }
 
     /// Takes up to `most` from the order's held amount to fund a refund, and returns the amount taken. Takes
@@ -88,7 +87,8 @@ impl Checkout {
             return hold.reserve(most);
         }
         let is_held = |order: &&mut Order| {
-            order.id == id && order.held.is_some_and(|held| held.until > now.after(CLOCK_DIFFERENCE))
+            let is_distant = order.held.is_some_and(|held| held.until > now.after(CLOCK_DIFFERENCE));
+            order.id == id && (is_distant || order.release_refusal().is_some())
         };
         let Some(order) = self.orders.iter_mut().find(is_held) else { return Amount::ZERO };
         let taken = order.held_amount().min(most);
@@ -98,7 +98,7 @@ impl Checkout {
         taken
     }
 
-    /// Restores the held amount that a failed refund had taken.
+    /// Restores the held amount that a failed refund or a rejected release had taken.
     pub(super) fn return_held(&mut self, id: &str, amount: Amount) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
         if let Some(hold) = &mut order.hold {

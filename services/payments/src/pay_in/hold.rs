@@ -6,11 +6,18 @@
 //! A restored database may reserve money that a forgotten transfer has already spent. The wallet's version of each
 //! transfer is authoritative, so [`Hold::amount`] can then fall below zero. [`Checkout::reduce_reservations`] takes
 //! the excess back before anything new is sent.
+//!
+//! If the wallet rejects a release, for example because the seller is frozen, its money returns to the hold. The order's
+//! deadline is then suspended until staff resend the release, and the checkout's other work continues.
 
 use super::{Action, Checkout, Order, OrderStatus};
+use crate::books::Waiting;
 use crate::ids::uuid_of;
 use crate::money::Amount;
 use crate::time::Time;
+
+/// The origin in the names of releases that a deadline or returned money causes.
+const AUTOMATIC: &str = "automatic";
 
 /// The state of an order whose shop has asked to hold the proceeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,7 +31,7 @@ pub struct Hold {
 }
 
 /// A transfer of held money to the seller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Release {
     /// The shop's id of the release. Names that the service chooses contain a slash, which a shop's cannot.
     pub name: String,
@@ -36,6 +43,12 @@ pub struct Release {
     pub is_done: bool,
     /// The number of transfer ids that the wallet has rejected.
     pub refusals: u32,
+    /// Why the wallet has rejected the last attempt. `None` once staff have resent it.
+    pub refusal: Option<String>,
+    /// The account that staff have named in place of the seller's.
+    pub recipient: Option<String>,
+    /// Whether the release's [marker](Self::marker_id) was sent.
+    pub is_marked: bool,
 }
 
 impl Release {
@@ -43,6 +56,25 @@ impl Release {
     #[must_use]
     pub fn transaction_id(&self, order: &str) -> String {
         uuid_of(&["requested-release", order, &self.name, &self.refusals.to_string()])
+    }
+
+    /// The id of the release's marker. A release of the rest that moves no money would leave no trace in the wallet, and
+    /// a restored database would forget that the hold has ended. The marker is that trace: a wallet hold of the
+    /// currency's smallest unit, which expires at once.
+    #[must_use]
+    pub fn marker_id(&self, order: &str) -> String {
+        uuid_of(&["end-of-hold", order, &self.name])
+    }
+
+    /// An automatic release needs no marker, because a restored database makes it again.
+    fn lacks_marker(&self) -> bool {
+        let has_moved_nothing = self.refusal.is_some() || (self.is_done && self.amount.is_zero());
+        let is_automatic = self.name.split_once('/').is_some_and(|(origin, _)| origin == AUTOMATIC);
+        self.is_final && has_moved_nothing && !self.is_marked && !is_automatic
+    }
+
+    fn is_pending(&self) -> bool {
+        !self.is_done && self.refusal.is_none()
     }
 }
 
@@ -64,6 +96,11 @@ pub enum ReleaseError {
     /// The name belongs to a different release.
     #[error("this id was used for another release")]
     NameUsed,
+    /// Another recipient was named, although nothing keeps the money from its seller.
+    #[error(
+        "the money can go to another account only after the wallet has rejected its release to the seller"
+    )]
+    NotRefused,
 }
 
 impl Hold {
@@ -89,26 +126,58 @@ impl Hold {
 
     fn add(&mut self, name: String, amount: Amount, is_final: bool) {
         let amount = self.reserve(amount);
-        self.releases.push(Release { name, amount, is_final, is_done: amount.is_zero(), refusals: 0 });
+        self.releases.push(Release {
+            name,
+            amount,
+            is_final,
+            is_done: amount.is_zero(),
+            ..Release::default()
+        });
     }
 
     /// Records a release as the wallet has executed it.
     pub fn confirm(&mut self, executed: Release) {
         self.amount = self.amount - executed.amount;
         match self.releases.iter_mut().find(|release| release.name == executed.name) {
-            Some(known) => self.amount += std::mem::replace(known, executed).amount,
+            Some(known) => {
+                let known = std::mem::replace(known, Release { is_marked: known.is_marked, ..executed });
+                if known.refusal.is_none() {
+                    self.amount += known.amount;
+                }
+            }
             None => self.releases.push(executed),
         }
     }
 }
 
 impl Order {
+    /// Why the wallet has rejected a release that staff have not resent yet.
+    #[must_use]
+    pub fn release_refusal(&self) -> Option<&String> {
+        match &self.hold {
+            _ if self.status != OrderStatus::Success => None,
+            Some(hold) => hold.releases.iter().rev().find_map(|release| release.refusal.as_ref()),
+            None => self.refusal.as_ref(),
+        }
+    }
+
+    /// The order's hold. Money that the policy holds back first becomes a hold whose release was rejected, because only
+    /// a hold's releases can name another recipient.
+    pub(crate) fn hold_for_redirection(&mut self) -> Option<&mut Hold> {
+        let amount = self.held_amount();
+        if let Some(held) = self.held.take() {
+            let refusal = self.refusal.take().or_else(|| Some("the seller cannot receive it".to_owned()));
+            let name = Hold::default().next_name(AUTOMATIC);
+            let releases = vec![Release { name, amount, is_final: true, refusal, ..Release::default() }];
+            self.hold = Some(Hold { amount, until: Some(held.until), releases });
+        }
+        self.hold.as_mut()
+    }
+
     /// When the rest of a requested hold is due for release.
     pub(super) fn hold_ends_at(&self) -> Option<Time> {
-        let hold = self
-            .hold
-            .as_ref()
-            .filter(|hold| self.status == OrderStatus::Success && hold.amount > Amount::ZERO)?;
+        let is_releasable = self.status == OrderStatus::Success && self.release_refusal().is_none();
+        let hold = self.hold.as_ref().filter(|hold| is_releasable && hold.amount > Amount::ZERO)?;
         if hold.releases.iter().any(|release| release.is_final) { Some(Time(0)) } else { hold.until }
     }
 }
@@ -145,6 +214,54 @@ impl Checkout {
         Ok(true)
     }
 
+    /// Like [`Self::request_release`], but the money goes to `recipient`.
+    ///
+    /// # Errors
+    /// As for that method, or the wallet has not rejected a release to the seller.
+    pub fn redirect_release(
+        &mut self,
+        [name, order, recipient]: [&str; 3],
+        amount: Option<Amount>,
+        now: Time,
+    ) -> Result<bool, ReleaseError> {
+        let is_it = |candidate: &&mut Order| candidate.id == order && candidate.release_refusal().is_some();
+        self.orders.iter_mut().find(is_it).ok_or(ReleaseError::NotRefused)?.hold_for_redirection();
+        let is_new = self.request_release(name, order, amount, now)?;
+        if let Some(release) = self.release_mut(order, name).filter(|_| is_new) {
+            release.recipient = Some(recipient.to_owned());
+        }
+        Ok(is_new)
+    }
+
+    pub(super) fn release_mut(&mut self, order: &str, name: &str) -> Option<&mut Release> {
+        self.hold_mut(order)?.releases.iter_mut().find(|release| release.name == name)
+    }
+
+    /// What staff must do about money that stays held because the wallet has rejected its release.
+    #[must_use]
+    pub fn refused_release(&self) -> Option<String> {
+        let mut held = self.orders.iter().filter(|order| !order.held_amount().is_zero());
+        let (Order { id, seller, .. }, reason) =
+            held.find_map(|order| Some((order, order.release_refusal()?)))?;
+        Some(format!(
+            "the wallet refuses to release the money of {id} ({reason}), so it stays held: correct the account {seller} and resend, or run `payments release {id} --to ACCOUNT`"
+        ))
+    }
+
+    /// Resumes the checkout at an operator's request, and tries its rejected releases again with what is still held.
+    pub fn resend(&mut self, now: Time) {
+        self.resume(now);
+        for order in &mut self.orders {
+            order.refusal = None;
+            let Some(Hold { amount: held, releases, .. }) = &mut order.hold else { continue };
+            for release in releases.iter_mut().filter(|release| release.refusal.is_some()) {
+                let left = (*held).max(Amount::ZERO);
+                release.amount = if release.is_final { left } else { release.amount.min(left) };
+                (release.refusal, *held) = (None, *held - release.amount);
+            }
+        }
+    }
+
     /// Takes back reservations that exceed the held money. The seller's wallet then funds the refunds.
     pub(super) fn reduce_reservations(&mut self) {
         for order in &mut self.orders {
@@ -152,7 +269,7 @@ impl Checkout {
             let releases = releases
                 .iter_mut()
                 .rev()
-                .filter(|release| !release.is_done)
+                .filter(|release| release.is_pending())
                 .map(|release| &mut release.amount);
             let refunds = self.refunds.iter_mut().rev().filter(|refund| !refund.is_debited);
             let refunds = refunds
@@ -165,32 +282,45 @@ impl Checkout {
         }
     }
 
-    pub(super) fn next_requested_release(&mut self, now: Time) -> Option<Action> {
+    pub(super) fn next_requested_release(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
         self.orders.iter_mut().find_map(|order| {
             let has_ended = order.hold_ends_at().is_some_and(|at| at <= now);
-            let hold = order.hold.as_mut()?;
+            let (id, hold) = (&order.id, order.hold.as_mut()?);
             if has_ended {
-                hold.add(hold.next_name("automatic"), hold.amount, true);
+                hold.add(hold.next_name(AUTOMATIC), hold.amount, true);
             }
-            hold.releases.iter_mut().for_each(|release| release.is_done |= release.amount.is_zero());
-            let release = hold.releases.iter().find(|release| !release.is_done)?.clone();
-            Some(Action::ReleaseHold { order: order.id.clone(), seller: order.seller.clone(), release })
+            hold.releases.iter_mut().find_map(|release| {
+                release.is_done |= release.is_pending() && release.amount.is_zero();
+                if release.is_pending() && !waiting.has_id(&release.transaction_id(id)) {
+                    let seller = order.seller.clone();
+                    return Some(Action::ReleaseHold { order: id.clone(), seller, release: release.clone() });
+                }
+                let is_due = release.lacks_marker() && !waiting.has_id(&release.marker_id(id));
+                is_due.then(|| Action::MarkRelease { order: id.clone(), release: release.clone() })
+            })
         })
     }
 
-    pub(super) fn handle_hold_rejection(&mut self, order: &str, name: &str, reason: &str) {
-        let releases = self.hold_mut(order).into_iter().flat_map(|hold| &mut hold.releases);
-        releases.filter(|release| release.name == name).for_each(|release| release.refusals += 1);
-        self.stop(format!("the wallet refuses the release {name} of {order} ({reason}): correct the seller's account and resend"));
+    pub(super) fn handle_hold_rejection(&mut self, order: &str, name: &str, reason: String) {
+        // A repair may have found meanwhile that a later attempt has succeeded.
+        let Some(release) = self.release_mut(order, name).filter(|release| release.is_pending()) else {
+            return;
+        };
+        release.refusals += 1;
+        release.refusal = Some(reason);
+        let amount = release.amount;
+        self.return_held(order, amount);
     }
 
-    /// Sets the part of a refund that held money funds to the one that the wallet has recorded.
-    pub(super) fn correct_refund(&mut self, number: u32, held: Amount) {
+    /// Sets the parts of a refund that held money and the commission fund to those that the wallet has recorded.
+    pub(super) fn correct_refund(&mut self, number: u32, held: Amount, commission: Option<Amount>) {
         let Some(refund) = self.refund_mut(number).filter(|refund| !refund.is_debited) else { return };
-        let (order, reserved) =
-            (refund.order.clone().unwrap_or_default(), std::mem::replace(&mut refund.held, held));
-        if let Some(hold) = self.hold_mut(&order) {
-            hold.amount += reserved - held;
+        refund.commission = commission.unwrap_or(refund.commission);
+        let (id, unused) = (refund.order.clone(), std::mem::replace(&mut refund.held, held) - held);
+        match self.orders.iter_mut().find(|order| Some(&order.id) == id.as_ref()) {
+            Some(Order { hold: Some(hold), .. }) => hold.amount += unused,
+            Some(Order { held: Some(held), .. }) if !held.is_released => held.amount += unused,
+            _ => {}
         }
     }
 }

@@ -62,6 +62,13 @@ pub enum Action {
         /// The release.
         release: Release,
     },
+    /// Send the [marker](Release::marker_id) of a release that has moved no money.
+    MarkRelease {
+        /// The order.
+        order: String,
+        /// The release.
+        release: Release,
+    },
     /// Take the money for a refund from the seller.
     Debit {
         /// The refund's number.
@@ -197,12 +204,22 @@ pub enum Input {
         /// The wallet's reason.
         reason: String,
     },
-    /// Before a restore of the database, the wallet has funded a refund with another amount of held money.
+    /// The wallet has answered the request for a release's marker.
+    ReleaseMarked {
+        /// The order.
+        order: String,
+        /// The release's name.
+        name: String,
+    },
+    /// The wallet already had a refund's debit. After a restore of the database, its parts may differ from those
+    /// that were planned.
     DebitRecorded {
         /// The refund's number.
         number: u32,
         /// The amount that the held account has paid.
         held: Amount,
+        /// The amount that the marketplace has paid, if the wallet's record shows it.
+        commission: Option<Amount>,
         /// The wallet's answer to the debit.
         answer: Box<Input>,
     },

@@ -40,6 +40,7 @@ pub use order::{Commission, Order, OrderStatus};
 pub use refund::{Refund, RefundError, RefundState, Repayment};
 pub use session::{Session, SessionState};
 
+use crate::books::Waiting;
 use crate::money::{Amount, Currency};
 use crate::progress;
 use crate::time::Time;
@@ -164,8 +165,8 @@ impl Checkout {
     /// Describes the problem if the checkout needs an operator's attention.
     #[must_use]
     pub fn alert(&self, now: Time) -> Option<String> {
-        if let Some(reason) = &self.stopped {
-            return Some(reason.clone());
+        if let Some(reason) = self.stopped.clone().or_else(|| self.refused_release()) {
+            return Some(reason);
         }
         let is_late = self.due.is_some_and(|due| now.since(due) > SLOW);
         if is_late {
@@ -192,6 +193,11 @@ impl Checkout {
     /// Returns the next action. The caller must persist the checkout before performing it. If there is no
     /// action, `due` says when to call again.
     pub fn plan(&mut self, now: Time) -> Option<Action> {
+        self.plan_around(now, &Waiting::default())
+    }
+
+    /// Like [`Self::plan`], but skips the actions that are `waiting`. They stay due.
+    pub(crate) fn plan_around(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
         if self.stopped.is_some() {
             self.due = None;
             return None;
@@ -207,11 +213,11 @@ impl Checkout {
         }
         let action = self
             .next_credit()
-            .or_else(|| self.next_release(now))
-            .or_else(|| self.next_refund(now))
-            .or_else(|| self.next_requested_release(now))
+            .or_else(|| self.next_release(now, waiting))
+            .or_else(|| self.next_refund(now, waiting))
+            .or_else(|| self.next_requested_release(now, waiting))
             .or_else(|| self.next_page_action(now));
-        if action.is_some() {
+        if action.is_some() || waiting.reason.is_some() {
             self.due = Some(now);
         } else {
             // Nothing is left to do for now, so any action that failed earlier needs no retry. Reset the
@@ -336,8 +342,8 @@ impl Checkout {
         );
         match input {
             Input::Unanswered { reason, wait } => return self.retry_later(now, &reason, wait),
-            Input::DebitRecorded { number, held, answer } => {
-                self.correct_refund(number, held);
+            Input::DebitRecorded { number, held, commission, answer } => {
+                self.correct_refund(number, held, commission);
                 return self.handle(now, *answer);
             }
             Input::Session(report) if !self.owns(&report) => return,
@@ -380,12 +386,15 @@ impl Checkout {
             Input::RepaymentRefused(number) => self.end_repayment(number, Repayment::Refused),
             Input::PageRefused(number, failure) => self.handle_page_rejection(number, failure),
             Input::Released { order } => self.handle_release(&order),
-            Input::ReleaseRefused { order, reason } => self.handle_release_rejection(&order, &reason),
+            Input::ReleaseRefused { order, reason } => self.handle_release_rejection(&order, reason),
             Input::HoldReleased { order, release } => {
                 self.hold_mut(&order).into_iter().for_each(|hold| hold.confirm(release.clone()));
             }
             Input::HoldReleaseRefused { order, name, reason } => {
-                self.handle_hold_rejection(&order, &name, &reason);
+                self.handle_hold_rejection(&order, &name, reason);
+            }
+            Input::ReleaseMarked { order, name } => {
+                self.release_mut(&order, &name).into_iter().for_each(|release| release.is_marked = true);
             }
             Input::CreditRefused { order, transaction_id, reason } => {
                 self.handle_credit_rejection(&order, &transaction_id, &reason);
@@ -473,13 +482,12 @@ impl Checkout {
         }
     }
 
-    /// Clears the dead-letter state and the backoff, as when an operator resends the checkout. The provider
-    /// is queried before anything is resent.
+    /// Clears the dead-letter state and the backoff. The provider is queried before anything is resent.
     pub fn resume(&mut self, now: Time) {
         self.stopped = None;
         self.failures = 0;
         self.due = Some(now);
-        for order in &mut self.orders {
+        for order in self.orders.iter_mut().filter(|order| order.status != OrderStatus::Success) {
             order.refusal = None;
         }
         for session in &mut self.sessions {

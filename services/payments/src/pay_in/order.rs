@@ -63,7 +63,7 @@ pub struct Order {
     /// The number of transfer ids consumed, normally by final rejections from the wallet. The next transfer's
     /// id is derived from this count, so that a retry gets a fresh id.
     pub refused_credits: u32,
-    /// Why the wallet rejected the last credit.
+    /// Why the wallet rejected the last credit, or the release of `held`.
     pub refusal: Option<String>,
 }
 

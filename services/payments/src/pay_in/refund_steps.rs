@@ -4,14 +4,29 @@
 //! A waiting refund does not block the checkout's other work.
 
 use super::{Action, Checkout, LONGEST_POLL, RefundState, Repayment};
+use crate::books::{Effect, Waiting};
 use crate::progress;
 use crate::sending::Step;
 use crate::time::Time;
 
 impl Checkout {
-    pub(super) fn next_refund(&mut self, now: Time) -> Option<Action> {
-        (0..self.refunds.len())
-            .find_map(|index| self.next_transfer(index).or_else(|| self.next_request(index, now)))
+    pub(super) fn next_refund(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
+        (0..self.refunds.len()).find_map(|index| {
+            let unplanned = self.refunds[index].sending.clone();
+            match self.next_transfer(index).or_else(|| self.next_request(index, now))? {
+                Action::Debit { transaction_id, .. } | Action::Repay { transaction_id, .. }
+                    if waiting.has_id(&transaction_id) =>
+                {
+                    None
+                }
+                Action::SendRefund { .. } if waiting.has(&Effect::Provider) => {
+                    // Planning has counted the request as sent.
+                    self.refunds[index].sending = unplanned;
+                    None
+                }
+                action => Some(action),
+            }
+        })
     }
 
     /// The next wallet transfer for the refund at `index`, if it needs one.

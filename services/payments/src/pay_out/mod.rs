@@ -29,6 +29,7 @@ pub use funds::Funds;
 pub use messages::{Action, Input, PayOutReport, PayOutStatus, ProviderState};
 pub use reversal::{Reversal, ReversalError, ReversalReport, ReversalState};
 
+use crate::books::Waiting;
 use crate::ids::uuid_of;
 use crate::money::{Amount, Currency};
 use crate::progress::Progress;
@@ -96,6 +97,8 @@ pub struct PayOut {
     pub next_poll: Option<Time>,
     /// Why it was refused, failed or returned.
     pub reason: Option<String>,
+    /// Why its next step is delayed.
+    pub obstacle: Option<String>,
     /// When the pay-out was requested.
     pub created_at: Time,
     /// The due time, backoff and dead-letter state.
@@ -135,6 +138,7 @@ impl PayOut {
             polls: 0,
             next_poll: None,
             reason: None,
+            obstacle: None,
             created_at: now,
             progress: Progress::new(now),
         }
@@ -167,6 +171,13 @@ impl PayOut {
         }
     }
 
+    /// Why the pay-out is waiting or was not paid.
+    #[must_use]
+    pub fn explanation(&self) -> Option<&String> {
+        let is_open = matches!(self.status(), PayOutStatus::Requested | PayOutStatus::Pending);
+        self.obstacle.as_ref().filter(|_| is_open).or(self.reason.as_ref())
+    }
+
     /// Whether the destination is a connected account. The provider calls such a pay-out a transfer.
     #[must_use]
     pub fn is_transfer(&self) -> bool {
@@ -187,17 +198,22 @@ impl PayOut {
 
     /// Returns the next action. The caller must persist the pay-out before performing it.
     pub fn plan(&mut self, now: Time) -> Option<Action> {
+        self.plan_around(now, &Waiting::default())
+    }
+
+    /// Like [`Self::plan`], but prefers an action that is not `waiting`.
+    pub(crate) fn plan_around(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
         if self.progress.is_waiting(now) {
             return None;
         }
-        let action = self.next_action(now);
+        let action = self.next_action(now, waiting);
         if self.progress.stopped.is_none() {
             self.progress.due = if action.is_some() { Some(now) } else { self.next_poll };
         }
         action
     }
 
-    fn next_action(&mut self, now: Time) -> Option<Action> {
+    fn next_action(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
         use ProviderState as P;
         if self.is_returned || self.is_refused {
             self.next_poll = None;
@@ -225,7 +241,7 @@ impl PayOut {
             (HoldState::Held, P::Paid) => Some(Action::Post),
             (HoldState::Posted, P::Failed) => Some(Action::Return { transaction_id: self.return_id() }),
             (HoldState::Held | HoldState::Posted, P::Pending) => self.poll(now),
-            (HoldState::Posted, P::Paid) => self.next_reversal(now).or_else(|| self.poll(now)),
+            (HoldState::Posted, P::Paid) => self.next_reversal(now, waiting).or_else(|| self.poll(now)),
             (HoldState::Released, P::Unsent | P::Refused | P::Failed) => {
                 self.next_poll = None;
                 None
@@ -325,7 +341,7 @@ impl PayOut {
                 if self.sending == planned {
                     self.sending.rejected();
                 }
-                self.progress.retry_later(&self.id, now, &reason, wait);
+                self.delay(now, reason, wait);
             }
             Input::KeySpent(reason) => {
                 self.sending.spend_key(false);
@@ -363,8 +379,13 @@ impl PayOut {
             Input::Refused(reason) => {
                 self.progress.stop(format!("the provider refuses a request: {reason}"));
             }
-            Input::Unanswered { reason, wait } => self.progress.retry_later(&self.id, now, &reason, wait),
+            Input::Unanswered { reason, wait } => self.delay(now, reason, wait),
         }
+    }
+
+    fn delay(&mut self, now: Time, reason: String, wait: Option<Duration>) {
+        self.progress.retry_later(&self.id, now, &reason, wait);
+        self.obstacle = Some(reason);
     }
 
     fn handle_wallet_rejection(&mut self, reason: &str) {

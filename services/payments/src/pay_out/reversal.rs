@@ -1,6 +1,7 @@
 //! Reversals: money that is taken back from a seller's connected account, and returns to the seller's wallet.
 
 use super::{Action, PayOut, PayOutStatus};
+use crate::books::Waiting;
 use crate::ids::uuid_of;
 use crate::money::Amount;
 use crate::sending::{Sending, Step};
@@ -149,8 +150,12 @@ impl PayOut {
         self.reversed > self.sum_of_reversals(|reversal| reversal.token.is_some())
     }
 
-    pub(super) fn next_reversal(&mut self, now: Time) -> Option<Action> {
-        if let Some(made) = self.reversals.iter().find(|reversal| reversal.state == ReversalState::Pending) {
+    pub(super) fn next_reversal(&mut self, now: Time, waiting: &Waiting) -> Option<Action> {
+        let must_wait = |reversal: &&Reversal| waiting.has_id(&reversal.transaction_id());
+        let made = self.reversals.iter().filter(|reversal| reversal.state == ReversalState::Pending);
+        if let Some(made) =
+            made.min_by_key(must_wait).filter(|made| !(must_wait(made) && self.lacks_reversals()))
+        {
             let (name, amount) = (made.name.clone(), made.amount);
             return Some(Action::CreditReversal { name, amount, transaction_id: made.transaction_id() });
         }

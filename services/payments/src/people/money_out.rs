@@ -49,7 +49,7 @@ pub(super) fn show(connection: &mut Connection, id: &str) -> anyhow::Result<Opti
         let mut text = format!(
             "pay-out {id} of {created_at}: {amount} {currency} from {account} to {destination}, {status}\n"
         );
-        if let Some(reason) = &pay_out.reason {
+        if let Some(reason) = pay_out.explanation() {
             let _ = writeln!(text, "  {reason}");
         }
         for reversal in &pay_out.reversals {

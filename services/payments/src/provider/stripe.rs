@@ -254,6 +254,7 @@ impl Provider for Stripe {
             Action::Credit { .. }
             | Action::Release { .. }
             | Action::ReleaseHold { .. }
+            | Action::MarkRelease { .. }
             | Action::Debit { .. }
             | Action::Repay { .. } => {
                 unreachable!("the wallet does this")

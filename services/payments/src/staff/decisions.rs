@@ -6,7 +6,7 @@ use super::payments::moment;
 use super::{Failure, Form, Pages, Visitor, encode, field, reason, redirect, statements};
 use crate::bookings::Author;
 use crate::database::{Connection, debtors};
-use crate::decisions::{self, DisputeDecision};
+use crate::decisions::{self, DisputeDecision, ReleaseRequest};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
 use crate::pay_in::{Order, OrderStatus};
@@ -128,18 +128,23 @@ pub(super) async fn dispute(
 
 /// The form that releases an order's held money, if the visitor may use it.
 pub(super) fn release_form(visitor: &Visitor, checkout: &str, order: &Order) -> Markup {
-    let is_possible = order.status == OrderStatus::Success && !order.held_amount().is_zero();
-    let Some(hold) =
-        order.hold.as_ref().filter(|_| is_possible && visitor.require(Role::Finance, "/debts").is_ok())
-    else {
+    let is_refused = order.release_refusal().is_some();
+    let is_possible = order.status == OrderStatus::Success
+        && !order.held_amount().is_zero()
+        && (order.hold.is_some() || is_refused);
+    if !is_possible || visitor.require(Role::Finance, "/debts").is_err() {
         return Markup::default();
-    };
+    }
+    // An order whose money the policy holds back has no releases yet.
+    let name = order.hold.clone().unwrap_or_default().next_name("staff");
     let fields = html! {
         (hidden("order", &order.id))
-        (hidden("release", hold.next_name("staff")))
+        (hidden("release", name))
         label { "Amount of " (order.id) input name="amount" placeholder="the rest" inputmode="decimal"; }
+        @if is_refused { label { "To the account" input name="recipient" required maxlength="128"; } }
     };
-    form(visitor, &format!("/payments/{}/release", encode(checkout)), &fields, "Release to the seller")
+    let button = if is_refused { "Book elsewhere" } else { "Release to the seller" };
+    form(visitor, &format!("/payments/{}/release", encode(checkout)), &fields, button)
 }
 
 pub(super) async fn release(
@@ -152,15 +157,11 @@ pub(super) async fn release(
     decide(&pages, &visitor, &body, &format!("/payments/{}", encode(&id)), move |connection, form, author| {
         // The name is stored in the wallet's log, which must not hold free text.
         let number: u32 = field(form, "release").trim_start_matches("staff/").parse()?;
-        let amount = Some(field(form, "amount")).filter(|amount| !amount.is_empty());
-        decisions::release(
-            connection,
-            [field(form, "order"), &format!("staff/{number}")],
-            amount,
-            author,
-            &clearing,
-            now,
-        )
+        let [amount, recipient] =
+            ["amount", "recipient"].map(|name| Some(field(form, name)).filter(|text| !text.is_empty()));
+        let name = format!("staff/{number}");
+        let wanted = ReleaseRequest { order: field(form, "order"), name: Some(&name), amount, recipient };
+        decisions::release(connection, wanted, author, &clearing, now)
     })
     .await
 }

@@ -23,7 +23,7 @@ const SECURITY: [(HeaderName, &str); 4] = [
 ];
 
 /// The navigation entries: path, label and minimum role.
-const PAGES: [(&str, &str, Role); 12] = [
+const PAGES: [(&str, &str, Role); 13] = [
     ("/", "Payments", Role::Support),
     ("/refunds", "Refunds", Role::Support),
     ("/disputes", "Disputes", Role::Support),
@@ -32,6 +32,7 @@ const PAGES: [(&str, &str, Role); 12] = [
     ("/slow", "Slow", Role::Support),
     ("/stopped", "Stopped", Role::Support),
     ("/webhooks", "Webhooks", Role::Support),
+    ("/held", "Held", Role::Finance),
     ("/debts", "Debts", Role::Finance),
     ("/mismatches", "Mismatches", Role::Finance),
     ("/bookings", "Bookings", Role::Finance),

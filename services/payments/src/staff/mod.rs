@@ -19,6 +19,7 @@
 
 pub mod access;
 mod decisions;
+mod held;
 mod html;
 mod mismatches;
 mod movement_story;
@@ -134,6 +135,8 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/webhooks/resend", post(queues::resend_webhook))
         .merge(movements::router())
         .route("/disputes/{id}/decide", post(decisions::dispute))
+        .route("/held", get(held::list))
+        .route("/held.csv", get(held::file))
         .route("/debts", get(decisions::debts))
         .route("/debts/write-off", post(decisions::write_off))
         .route("/debts/resend", post(queues::resend_debt))

@@ -21,7 +21,7 @@ use maud::{Markup, html};
 /// The maximum number of rows shown per queue.
 const MOST: u32 = 200;
 
-fn resend_form(visitor: &Visitor, path: &str, fields: &Markup) -> Markup {
+pub(super) fn resend_form(visitor: &Visitor, path: &str, fields: &Markup) -> Markup {
     html! { form method="post" action={ (path) "/resend" } { (visitor.token()) (fields) button { "Resend" } } }
 }
 

@@ -4,7 +4,7 @@ use super::access::Role;
 use super::html::{money, table, text};
 use super::payments::{buyer, moment};
 use super::words::{self, Tone};
-use super::{Failure, Pages, Visitor, decisions, encode, movements};
+use super::{Failure, Pages, Visitor, decisions, encode, movements, queues};
 use crate::charges::{self, Charge};
 use crate::database::movements::{Kind, Movement, of_checkout};
 use crate::database::search::{self, LedgerEntry};
@@ -58,6 +58,8 @@ fn summary(checkout: &Checkout) -> (&'static str, &'static str) {
     let all = |status| checkout.orders.iter().all(|order| order.status == status);
     if checkout.stopped.is_some() {
         ("bad", "This payment is stopped, and needs a decision.")
+    } else if checkout.refused_release().is_some() {
+        ("bad", "Paid. A seller cannot receive the held money, which needs a decision.")
     } else if all(OrderStatus::Success) && checkout.orders.iter().any(|order| !order.held_amount().is_zero())
     {
         ("good", "Paid. Some of the sellers' money is still held.")
@@ -234,6 +236,8 @@ pub(super) async fn show(
         p class=(class) { (sentence) }
         @if let Some(reason) = &checkout.stopped {
             (actions(&visitor, &path, reason, "the buyer gets back what no seller has"))
+        } @else if let Some(reason) = checkout.refused_release().filter(|_| is_whole) {
+            div.note.bad role="alert" { p { (reason) } (queues::resend_form(&visitor, &path, &Markup::default())) }
         }
         @if is_whole {
             p {

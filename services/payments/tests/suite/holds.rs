@@ -165,3 +165,64 @@ fn a_restored_database_never_spends_the_money_of_other_orders() {
         assert_eq!(release(&world, "c-alice", "first", Some("70")).await.0, 200);
     });
 }
+
+#[test]
+fn a_restored_database_remembers_a_release_of_nothing() {
+    with_restorable_databases(async |database: &str| {
+        let mut world = Embedded::start(database, 0, "", "").await;
+        let payment = sell(&world, "c", &["alice"], json!({"hold": true})).await;
+        let dispute = world.bank(&payment, "result=open").await;
+        comes_to(&world, "-15", "0").await;
+        world.back_up_database().await;
+        let backup = world.back_up_wallet().await;
+        release(&world, "c-alice", "delivered", None).await;
+        world.settle().await;
+        world.restore_wallet(&backup).await;
+        assert!(world.repair().0);
+        world.restore_database().await;
+        assert!(world.repair().0);
+        assert_eq!(release(&world, "c-alice", "delivered", None).await.0, 200);
+        world.bank(&dispute, "result=won").await;
+        comes_to(&world, "85", "0").await;
+    });
+}
+
+#[test]
+fn money_that_the_policy_holds_for_a_closed_seller_pays_refunds_and_can_be_booked_elsewhere() {
+    with_restorable_databases(async |database: &str| {
+        let mut world =
+            Embedded::start(database, 0, "", "[pay_out]\nafter = \"1d\"\nheld_above = \"0\"").await;
+        sell(&world, "c", &["bob", "alice"], json!({})).await;
+        let book = ["release", "c-bob", "--to", "carol", "--by", "anna", "--why", "his heir"];
+        let error = |world: &Embedded, words: &[&str]| String::from_utf8(world.run(words).stderr).unwrap();
+        assert!(error(&world, &book).contains("only after the wallet has rejected"));
+        world.back_up_database().await;
+        world.set_status("bob", "closed").await;
+        world.advance(2 * DAY);
+        comes_to(&world, "100", "100").await;
+        assert!(world.output(&["list", "--stopped"]).contains("payments release c-bob --to ACCOUNT"));
+        assert!(error(&world, &["give-up", "c"]).contains("a release cannot be given up"));
+
+        refund(&world, "c-bob", "r", "30.00").await;
+        comes_to(&world, "100", "70").await;
+        assert_eq!(
+            world.output(&["held"]).lines().nth(1).unwrap().split(',').take(4).collect::<Vec<_>>(),
+            ["bob", "c-bob", "c", "70.00"]
+        );
+        world.output(&book);
+        for is_restored in [false, true] {
+            if is_restored {
+                world.restore_database().await;
+                let (do_agree, report) = world.repair();
+                assert!(do_agree, "{report}");
+            }
+            comes_to(&world, "100", "0").await;
+            assert_eq!(
+                (world.money("carol", "EUR").await, world.listed_as_held()),
+                (amount("70"), amount("0"))
+            );
+            assert_eq!(world.output(&["list", "--stopped"]), "");
+            assert!(world.output(&["compare"]).contains(" 0 differences"));
+        }
+    });
+}

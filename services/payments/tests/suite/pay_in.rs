@@ -402,7 +402,9 @@ impl World {
                 self.transfers.insert(transaction_id.clone(), (order.clone(), *amount));
                 Input::Credited { order: order.clone(), held_before: None }
             }
-            Action::Release { .. } | Action::ReleaseHold { .. } => unreachable!("nothing is held back here"),
+            Action::Release { .. } | Action::ReleaseHold { .. } | Action::MarkRelease { .. } => {
+                unreachable!("nothing is held back here")
+            }
             Action::Debit { number, seller, amount, transaction_id } => {
                 let order =
                     self.database[id].orders.iter().find(|order| order.seller == *seller).unwrap().id.clone();

@@ -39,8 +39,7 @@ impl Embedded {
     /// Sends a request to the wallet that does not come from the service.
     async fn transfer_directly(&self, id: &str, [from, to, euros]: [&str; 3]) {
         let body = json!({"transaction_id": id, "from_account": from, "to_account": to, "amount": euros, "currency": "EUR"});
-        let url = format!("http://{}/v1/wallet/balance_transfer", self.sandbox);
-        assert_eq!(self.http.send("POST", &url, &[], body.to_string()).await.unwrap().status, 200);
+        assert!(self.ask_wallet("balance_transfer", body).await);
     }
 
     /// The exit status and the output of a command.
@@ -79,6 +78,10 @@ fn a_restored_wallet_stops_pay_outs_until_its_lost_operations_are_sent_again() {
 
         world.request_pay_out("p-2", "100.00").await;
         world.money_waits().await;
+        let reason = async || world.get("/v1/pay-outs/p-2").await["reason"].to_string();
+        world
+            .until("the pay-out says why it waits", async || reason().await.contains("the wallet has lost"))
+            .await;
         world.sell_for("c-4", "bob", "5.00").await;
         for command in ["repair", "compare"] {
             let (status, shown) = world.outcome(&[command]);
@@ -104,32 +107,66 @@ fn a_restored_wallet_stops_pay_outs_until_its_lost_operations_are_sent_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_operation_that_lacks_funds_keeps_its_id_and_is_not_sent_once_staff_have_booked_it() {
+async fn a_lost_operation_of_a_frozen_seller_keeps_its_id_and_is_not_sent_once_staff_have_booked_it() {
     let world = Embedded::with_funds("payments.db").await;
     world.sell_for("c-1", "alice", "100.00").await;
+    world.sell_for("c-2", "bob", "100.00").await;
     let backup = world.back_up_wallet().await;
-    for (id, euros) in [("r-1", "30.00"), ("r-2", "40.00")] {
-        world.request("/v1/payments/c-1-alice/refunds", json!({"refund_id": id, "amount": euros})).await;
+    for order in ["c-1-alice", "c-2-bob"] {
+        world
+            .request(&format!("/v1/payments/{order}/refunds"), json!({"refund_id": "r", "amount": "40.00"}))
+            .await;
         world.settle().await;
     }
     world.restore_wallet(&backup).await;
-    world.transfer_directly("spent", ["alice", "bob", "100.00"]).await;
+    world.set_status("alice", "frozen").await;
+    world.set_status("bob", "frozen").await;
     let (status, shown) = world.confirm_repair();
-    assert!(status == Some(1) && shown.contains("because alice has 0.00 EUR"), "{shown}");
+    assert!(status == Some(1) && shown.contains("because alice is frozen"), "{shown}");
     assert_eq!(world.open_mismatches().len(), 2);
 
-    world.transfer_directly("returned", ["bob", "alice", "30.00"]).await;
+    world.set_status("alice", "open").await;
     assert_eq!(world.confirm_repair().0, Some(1));
-    let [left] = &world.open_mismatches()[..] else { panic!("the first refund has its funds again") };
+    let [left] = &world.open_mismatches()[..] else { panic!("the first refund can be sent again") };
+    world.set_status("bob", "open").await;
     world.output(
         &[&["book", left, "--from", "bob", "--to", "clearing-sandbox", "--amount", "40"], &BY[..]].concat(),
     );
 
-    world.sell_for("c-2", "alice", "50.00").await;
     assert_eq!(world.confirm_repair(), (Some(0), "the database and the wallet agree\n".to_owned()));
-    world.request_pay_out("p-1", "50.00").await;
+    world.request_pay_out("p-1", "60.00").await;
     world.pay_out_becomes("p-1", "PAID").await;
-    world.comes_to(&[("alice", "0"), ("bob", "30")]).await;
+    world.comes_to(&[("alice", "0"), ("bob", "60")]).await;
+}
+
+#[test]
+fn what_a_seller_has_spent_of_a_lost_pay_out_becomes_a_debt_that_a_restored_database_finds_again() {
+    with_restorable_databases(async |database: &str| {
+        let mut world = Embedded::with_funds(database).await;
+        world.sell_for("c-1", "alice", "100.00").await;
+        let backup = world.back_up_wallet().await;
+        world.back_up_database().await;
+        world.request_pay_out("p-1", "100.00").await;
+        world.pay_out_becomes("p-1", "PAID").await;
+        world.restore_wallet(&backup).await;
+        world.transfer_directly("spent", ["alice", "bob", "30.00"]).await;
+        let (do_agree, report) = world.repair();
+        assert!(
+            do_agree && report.contains(": sent again") && report.contains(": booked as a debt"),
+            "{report}"
+        );
+        world.comes_to(&[("alice", "-30")]).await;
+        let statement = world.output(&["statement", "alice"]);
+        assert_eq!(statement.lines().filter(|line| line.contains(" pay_out ")).count(), 1, "{statement}");
+
+        world.restore_database().await;
+        assert!(world.repair().0);
+        world.comes_to(&[("alice", "-30")]).await;
+        world.sell_for("c-2", "alice", "50.00").await;
+        world.settle().await;
+        assert_eq!(world.money("alice", "EUR").await, amount("20"));
+        assert!(world.output(&["compare"]).contains(" 0 differences"));
+    });
 }
 
 #[test]
@@ -153,7 +190,7 @@ fn fees_and_manual_bookings_that_a_restored_database_has_forgotten_are_not_booke
         world.money_waits().await;
         world.request("/v1/payments", Embedded::checkout("c-2", "EUR", &[("alice", "200.00")])).await;
         let (do_agree, report) = world.repair();
-        assert!(do_agree && report.contains("take the booking from the wallet"), "{report}");
+        assert!(do_agree && report.contains("the booking is taken from the wallet"), "{report}");
         // All three payments are now imported in one batch, with a fourth.
         world.sell_for("c-3", "alice", "100.00").await;
         world.reconcile();

@@ -1,5 +1,13 @@
-//! Weeks of business, during which the service is killed, and the wallet, the database or both are restored at
-//! random. Half of the sales are held until they are released. What each seller is worth is computed from the business alone.
+//! Weeks of business with two instances of the service, which take each other's work. They are killed, webhooks are
+//! lost, sellers are frozen or closed, and the wallet, the database or both are restored, all at random. Half of the sales
+//! are held until they are released.
+//!
+//! What each seller is worth is computed from the business alone, and checked after each step. At the end, staff follow
+//! the program's advice, and everything must come to an end.
+
+mod barred;
+mod fees;
+mod restores;
 
 use crate::support::backups::with_restorable_databases;
 use crate::support::embedded::{DAY, Embedded};
@@ -12,9 +20,12 @@ use std::collections::BTreeMap;
 use testing::wait::Deadline;
 
 const SELLERS: [&str; 3] = ["alice", "bob", "carol"];
-const DAYS: u32 = 21;
+const DAYS: u32 = 18;
 /// The sandbox's fee for a dispute, in cents. It is not returned.
 const FEE: i64 = 1_500;
+/// The share of the service's transactions and of the wallet's answers that is delayed.
+const DELAYED: f64 = 0.03;
+const BY: [&str; 4] = ["--by", "anna", "--why", "a test"];
 
 fn text(cents: i64) -> String {
     format!("{}.{:02}", cents / 100, cents % 100)
@@ -45,12 +56,21 @@ struct OpenDispute {
     written_off: i64,
 }
 
+/// A refund that the bank can still return.
+struct Refund {
+    id: String,
+    seller: &'static str,
+    cents: i64,
+}
+
 /// What has happened since a backup.
 #[derive(Default)]
 struct Since {
     checkouts: Vec<Value>,
     has_decision: bool,
     has_wallet_restore: bool,
+    /// The most that each seller can be paid out: its worth at the backup and all later income, less later pay-outs.
+    payable: BTreeMap<&'static str, i64>,
 }
 
 struct Business {
@@ -70,6 +90,12 @@ struct Business {
     connected: BTreeMap<&'static str, String>,
     sales: Vec<Sale>,
     disputes: Vec<OpenDispute>,
+    refunds: Vec<Refund>,
+    barred: barred::Sellers,
+    /// The number of charges whose fees finance has imported.
+    imported: usize,
+    loses_webhooks: bool,
+    next_restores: Vec<restores::Stores>,
     wallet_backup: String,
     since_database: Since,
     since_wallet: Since,
@@ -81,6 +107,8 @@ impl Business {
         *self.worth.entry(seller).or_default() += cents;
         if cents < 0 {
             self.sole_cause.remove(seller);
+        } else {
+            *self.since_wallet.payable.entry(seller).or_default() += cents;
         }
     }
 
@@ -91,8 +119,25 @@ impl Business {
 
     fn decide(&mut self, words: &[&str]) {
         self.story.push(words.join(" "));
-        self.world.output(&[words, &["--by", "anna", "--why", "a test"]].concat());
+        self.world.output(&[words, &BY].concat());
+        self.note_decision();
+    }
+
+    fn note_decision(&mut self) {
         (self.since_database.has_decision, self.since_wallet.has_decision) = (true, true);
+    }
+
+    /// Sends a request, and repeats it while a restored database has not caught up far enough to accept it.
+    async fn ask(&self, path: &str, body: Value) {
+        let is_accepted = async || matches!(self.world.request(path, body.clone()).await.0, 200 | 201);
+        self.world
+            .hurry_until(&format!("{path} takes {body} after\n{}", self.story.join("\n")), is_accepted)
+            .await;
+    }
+
+    /// If webhooks are lost, lets the service's hourly poll of the provider come.
+    fn wait_for_poll(&self) {
+        self.world.advance(if self.loses_webhooks { 3700 } else { 0 });
     }
 
     async fn sell(&mut self, id: String) {
@@ -118,18 +163,42 @@ impl Business {
         self.sales.push(Sale { id, payment, sellers, price, is_disputed: false });
     }
 
-    async fn release(&mut self, id: String) {
+    /// Releases this many quarters of an order's held money. Without any, it releases the rest.
+    async fn release(&mut self, id: String, quarters: i64) {
         let at = self.random.random_range(0..self.holds.len());
         let path = format!("/v1/payments/{}", self.holds[at]);
-        let part = cents_of(&self.world.get(&path).await["held_amount"]) * self.random.random_range(0..4) / 4;
+        let part = cents_of(&self.world.get(&path).await["held_amount"]) * quarters / 4;
         let body = json!({"release_id": id, "amount": (part > 0).then(|| text(part))});
         self.story.push(format!("release of {path}: {body}"));
-        let (status, answer) = self.world.request(&format!("{path}/releases"), body).await;
-        assert_eq!(status, 201, "{answer}");
+        self.ask(&format!("{path}/releases"), body).await;
         if part == 0 {
             self.holds.swap_remove(at);
         }
-        (self.since_database.has_decision, self.since_wallet.has_decision) = (true, true);
+        self.note_decision();
+    }
+
+    /// Refunds a part of a sale's first order, in two refunds.
+    async fn refund(&mut self, id: &str, sale: &Sale, cents: i64) {
+        let (seller, path) =
+            (sale.sellers[0], format!("/v1/payments/{}-{}/refunds", sale.id, sale.sellers[0]));
+        for (id, cents) in ["a", "b"].map(|half| (format!("{id}{half}"), cents / 2)) {
+            self.story.push(format!("refund {id} of {}: {cents}", sale.id));
+            self.ask(&path, json!({"refund_id": id, "amount": text(cents), "allow_debt": true})).await;
+            self.refunded += cents;
+            self.change(seller, -cents);
+            self.refunds.push(Refund { id, seller, cents });
+        }
+    }
+
+    /// The bank returns the last refund but one, so that a later refund of its checkout often remains.
+    async fn fail_refund(&mut self) {
+        let Refund { id, seller, cents } = self.refunds.remove(self.refunds.len().saturating_sub(2));
+        self.story.push(format!("refund {id} fails"));
+        let all = self.world.object("refunds?limit=100").await;
+        let is_it = |refund: &&Value| refund["metadata"].to_string().contains(&format!("/refund/{id}/"));
+        let token = all["data"].as_array().unwrap().iter().find(is_it).unwrap()["id"].as_str().unwrap();
+        self.world.dashboard(&format!("refunds/{token}"), "result=fail").await;
+        self.change(seller, cents);
     }
 
     /// Refunds a part of an order, or has the bank dispute a part of the checkout.
@@ -137,13 +206,7 @@ impl Business {
         let mut sale = self.sales.swap_remove(self.random.random_range(0..self.sales.len()));
         let cents = 2 * self.random.random_range(sale.price / 4..=sale.price / 2);
         if sale.is_disputed || self.random.random_bool(0.3) {
-            self.story.push(format!("refund {id} of {}: {cents}", sale.id));
-            let path = format!("/v1/payments/{}-{}", sale.id, sale.sellers[0]);
-            let body = json!({"refund_id": id, "amount": text(cents), "allow_debt": true});
-            let (status, answer) = self.world.request(&format!("{path}/refunds"), body).await;
-            assert_eq!(status, 201, "{answer}");
-            self.refunded += cents;
-            return self.change(sale.sellers[0], -cents);
+            return self.refund(&id, &sale, cents).await;
         }
         sale.is_disputed = true;
         let id = self.world.bank(&sale.payment, &format!("result=open&amount={cents}")).await;
@@ -181,6 +244,7 @@ impl Business {
                 );
             }
             let path = format!("/v1/disputes/{}", dispute.id);
+            self.wait_for_poll();
             self.world.wait_for(&path, "dispute_status", "WON").await;
             self.sales.push(dispute.sale);
         }
@@ -199,21 +263,22 @@ impl Business {
                 .filter(|dispute| Some(&dispute.id) == cause)
                 .for_each(|it| it.written_off += debt);
             self.change(seller, debt);
+            // The money of a failed refund would partly reverse the write-off, which the model does not follow.
+            self.refunds.retain(|refund| refund.seller != seller);
             return self.decide(&["write-off", seller]);
         }
     }
 
-    async fn pay_out(&mut self, id: String) {
-        let seller = SELLERS[self.random.random_range(0..3)];
+    async fn pay_out(&mut self, id: String, seller: &'static str) {
         let cents = self.spendable(seller) * self.random.random_range(8..=10) / 10;
         if cents <= 0 {
             return;
         }
         self.story.push(format!("pay-out {id} to {seller}: {cents}"));
         let body = json!({"pay_out_id": id, "account": seller, "amount": text(cents), "currency": "EUR"});
-        let (status, answer) = self.world.request("/v1/pay-outs", body).await;
-        assert_eq!(status, 201, "{answer}");
+        self.ask("/v1/pay-outs", body).await;
         self.change(seller, -cents);
+        *self.since_wallet.payable.entry(seller).or_default() -= cents;
         *self.paid_out.entry(self.connected[seller].clone()).or_default() += cents;
     }
 
@@ -232,7 +297,7 @@ impl Business {
             crate::support::world::pause().await;
         }
         let found = (self.read_worth().await, self.world.money("payments-held", "EUR").await);
-        let held = Amount::from_units(self.pending.values().sum(), 2);
+        let held = Amount::from_units(self.pending.values().sum::<i64>() + self.check_barred().await, 2);
         assert_eq!(found, (expected, held), "after\n{}", self.story.join("\n"));
     }
 
@@ -240,12 +305,15 @@ impl Business {
     async fn read_worth(&mut self) -> Vec<Amount> {
         let mut found = Vec::new();
         for seller in SELLERS {
-            let pending =
-                cents_of(&self.world.get(&format!("/v1/accounts/{seller}")).await["pending"][0]["amount"]);
+            let pending = self.read_pending(seller).await;
             self.pending.insert(seller, pending);
             found.push(self.world.net(seller, "EUR").await + Amount::from_units(pending, 2));
         }
         found
+    }
+
+    async fn read_pending(&self, seller: &str) -> i64 {
+        cents_of(&self.world.get(&format!("/v1/accounts/{seller}")).await["pending"][0]["amount"])
     }
 
     async fn check_provider(&self) {
@@ -260,105 +328,100 @@ impl Business {
         assert_eq!((&paid_out, refunded), (&self.paid_out, self.refunded), "{}", self.story.join("\n"));
     }
 
-    /// The ledger entries with their days, which statements are made of.
-    fn entries(&self) -> Vec<String> {
-        let sql = "SELECT substr(confirmed_at, 1, 10) || ' ' || entry_id || ' ' || debit_account || ' ' || credit_account || ' ' || amount
-                   FROM ledger_entry";
-        let mut entries = self.world.in_database(|database| database.column::<String>(sql, &[]).unwrap());
-        entries.sort();
-        entries
-    }
-
-    /// Follows the guide: the shop sends its checkouts again, and an operator runs the repair.
-    async fn restore(&mut self, restores_wallet: bool, restores_database: bool) {
-        self.story
-            .push(format!("restore of the wallet: {restores_wallet}, of the database: {restores_database}"));
-        let entries = self.entries();
-        if restores_wallet {
-            if restores_database {
-                self.world.stop_service();
-            }
-            self.world.restore_wallet(&self.wallet_backup).await;
+    async fn take_step(&mut self, name: String) {
+        let is_killed = self.random.random_bool(0.15);
+        if is_killed {
+            self.world.lose_answers();
         }
-        if restores_database {
-            self.world.restore_database().await;
-            for checkout in &self.since_database.checkouts {
-                assert_eq!(self.world.request("/v1/payments", checkout.clone()).await.0, 201);
-            }
+        self.loses_webhooks = self.random.random_bool(0.1);
+        self.world.lose_webhooks(self.loses_webhooks);
+        self.story.extend(self.loses_webhooks.then(|| "webhooks are lost".to_owned()));
+        let (quarters, seller) = (self.random.random_range(0..4), SELLERS[self.random.random_range(0..3)]);
+        match self.random.random_range(0..15) {
+            12.. if !self.holds.is_empty() => self.release(format!("l-{name}"), quarters).await,
+            0..3 if !self.sales.is_empty() => self.take_back(format!("r-{name}")).await,
+            3..6 => self.pay_out(format!("p-{name}"), seller).await,
+            6 => self.assign(),
+            7 if !self.disputes.is_empty() => self.end_dispute().await,
+            8 if !self.refunds.is_empty() => self.fail_refund().await,
+            9 => self.help_barred_seller().await,
+            _ => self.write_off(),
         }
-        let (do_agree, report) = self.world.repair();
-        self.story.push(report);
-        assert!(do_agree, "{}", self.story.join("\n"));
+        if is_killed {
+            self.story.push("the service is killed".to_owned());
+            self.world.kill_service().await;
+        }
+        self.wait_for_poll();
         self.check().await;
-        self.check_provider().await;
-        if restores_wallet && restores_database {
-            // What both stores have lost is booked again in another order, and as of today.
-            self.sole_cause.clear();
-            self.back_up_database().await;
-        } else if restores_wallet || !self.since_database.has_wallet_restore {
-            assert_eq!(self.entries(), entries, "{}", self.story.join("\n"));
-        }
-        if restores_wallet {
-            self.since_database.has_wallet_restore = true;
-            self.back_up_wallet().await;
-        }
-    }
-
-    async fn back_up_database(&mut self) {
-        self.story.push("backup of the database".to_owned());
-        self.world.back_up_database().await;
-        self.since_database = Since::default();
-    }
-
-    async fn back_up_wallet(&mut self) {
-        self.story.push("backup of the wallet".to_owned());
-        (self.wallet_backup, self.since_wallet) = (self.world.back_up_wallet().await, Since::default());
+        self.loses_webhooks = false;
+        self.world.lose_webhooks(false);
     }
 
     async fn run_day(&mut self, day: u32) {
         // Begin each day just after midnight, so that no transfer is confirmed on the day after its execution.
         self.world.advance(DAY - self.world.clock.now().seconds() % DAY + 60);
         self.sell(format!("c-{day}")).await;
+        if day % 4 == 1 {
+            self.bar_seller(day).await;
+        }
         self.check().await;
         for step in 0..4 {
-            let is_killed = self.random.random_bool(0.15);
-            if is_killed {
-                self.world.lose_answers();
-            }
-            match self.random.random_range(0..13) {
-                10.. if !self.holds.is_empty() => self.release(format!("l-{day}-{step}")).await,
-                0..3 if !self.sales.is_empty() => self.take_back(format!("r-{day}-{step}")).await,
-                3..6 => self.pay_out(format!("p-{day}-{step}")).await,
-                6 => self.assign(),
-                7 if !self.disputes.is_empty() => self.end_dispute().await,
-                _ => self.write_off(),
-            }
-            if is_killed {
-                self.story.push("the service is killed".to_owned());
-                self.world.kill_service().await;
-            }
-            self.check().await;
+            self.take_step(format!("{day}-{step}")).await;
         }
-        // A decision that both stores have lost leaves no trace, so staff would have to repeat it.
-        let may_lose_both = !(self.since_database.has_decision && self.since_wallet.has_decision);
+        if day % 3 == 2 {
+            self.import_fees().await;
+        }
+        assert_eq!(self.world.listed_as_held(), self.world.money("payments-held", "EUR").await);
         match (day % 3, self.random.random_range(0..3)) {
-            (2, 0) => self.restore(true, false).await,
-            (2, choice) => self.restore(choice == 1 && may_lose_both, true).await,
+            (2, _) => self.restore_at_random(day).await,
             (0, 0) => self.back_up_database().await,
             (0, 1) => self.back_up_wallet().await,
             _ => {}
         }
     }
+
+    /// Once the faults have stopped and staff have followed the advice, nothing is left open, and money flows.
+    async fn check_liveness(&mut self) {
+        for _ in 0..DAYS {
+            self.help_barred_seller().await;
+        }
+        for number in 0..self.holds.len() {
+            self.release(format!("last-{number}"), 0).await;
+        }
+        while !self.disputes.is_empty() {
+            self.end_dispute().await;
+            self.check().await;
+        }
+        self.story.push("the last sale".to_owned());
+        let last = Embedded::checkout("last", "EUR", &[("alice", "5000.00")]);
+        self.world.buy(&last, "pay").await;
+        self.change("alice", 500_000);
+        self.check().await;
+        self.pay_out("last".to_owned(), "alice").await;
+        self.world.advance(2 * DAY);
+        self.check().await;
+        self.check_provider().await;
+        let sql = "SELECT payment_order_id FROM payment_order WHERE payment_order_status <> 'SUCCESS' OR NOT is_released
+                   UNION ALL SELECT refund_name FROM refund WHERE refund_state IN ('REQUESTED', 'PENDING')
+                   UNION ALL SELECT pay_out_id FROM pay_out WHERE pay_out_status IN ('REQUESTED', 'PENDING')
+                   UNION ALL SELECT dispute_id FROM dispute WHERE dispute_status NOT IN ('WON', 'LOST')";
+        let open = self.world.in_database(|database| database.column::<String>(sql, &[]).unwrap());
+        let left =
+            (open, self.world.output(&["list", "--stopped"]), self.world.money("payments-held", "EUR").await);
+        assert_eq!(left, Default::default(), "{}", self.story.join("\n"));
+    }
 }
 
 async fn run(database: &str, seed: u64) {
-    let world = Embedded::start(database, 0, "", "[pay_out]\nafter = \"0d\"\n").await;
+    let mut world = Embedded::start(database, 0, "", "[pay_out]\nafter = \"0d\"\n").await;
     world.dashboard("balance", "amount=100000000&currency=eur").await;
     let mut connected = BTreeMap::new();
     for seller in SELLERS {
         connected.insert(seller, world.connect(seller, json!({})).await);
     }
-    let (sole_cause, paid_out, sales, disputes, since_database, since_wallet, wallet_backup) =
+    world.add_instance().await;
+    world.interleave(seed, DELAYED);
+    let (sole_cause, paid_out, sales, disputes, refunds, barred, since_database, since_wallet, wallet_backup) =
         Default::default();
     let mut business = Business {
         world,
@@ -372,6 +435,11 @@ async fn run(database: &str, seed: u64) {
         connected,
         sales,
         disputes,
+        refunds,
+        barred,
+        imported: 0,
+        loses_webhooks: false,
+        next_restores: Vec::new(),
         wallet_backup,
         since_database,
         since_wallet,
@@ -382,8 +450,7 @@ async fn run(database: &str, seed: u64) {
     for day in 0..DAYS {
         business.run_day(day).await;
     }
-    business.check_provider().await;
-    assert_eq!(business.world.output(&["list", "--stopped"]), "", "{}", business.story.join("\n"));
+    business.check_liveness().await;
     let story = business.story.join("\n");
     assert!(story.contains("the wallet has lost") || story.contains("the database lacks"), "{story}");
 }

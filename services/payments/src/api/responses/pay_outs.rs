@@ -33,7 +33,7 @@ impl PayOut {
             currency: pay_out.currency.into(),
             destination: pay_out.destination.clone(),
             pay_out_status: pay_out.status(),
-            reason: pay_out.reason.clone(),
+            reason: pay_out.explanation().cloned(),
             created_at: pay_out.created_at.into(),
             reversals: pay_out.reversals.iter().map(|reversal| Reversal::new(pay_out, reversal)).collect(),
         }

@@ -98,8 +98,14 @@ struct Release {
     /// The shop's id, or one that begins with `automatic/` or `staff/`.
     release_id: String,
     amount: Amount,
-    /// Whether the seller has the money.
+    /// Whether the seller, or `recipient`, has the money.
     is_done: bool,
+    /// Why the wallet has rejected the release. Its money is held again until staff resend it. Absent otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure_reason: Option<String>,
+    /// The account to which staff have sent the money, because the seller cannot receive it. Absent otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recipient: Option<String>,
 }
 
 impl PaymentOrder {
@@ -111,6 +117,8 @@ impl PaymentOrder {
             release_id: release.name.clone(),
             amount: amount(release.amount),
             is_done: release.is_done,
+            failure_reason: release.refusal.clone(),
+            recipient: release.recipient.clone(),
         };
         Self {
             payment_order_id: Id(order.id.clone()),

@@ -306,4 +306,7 @@ fn finance_releases_held_money_once() {
     wait::until("the release is booked", || shows(&finance, "40.00 EUR from payments-held to alice"));
     assert!(shows(&finance, "half has arrived"));
     assert_eq!(world.shop("GET", "/v1/payments/o-1", "", "").json()["held_amount"], "60.00");
+    assert!(world.page(&finance, "/held").body.contains("60.00"));
+    assert!(world.page(&finance, "/held.csv").body.contains("alice,o-1,c-1,60.00,0.00,EUR"));
+    assert_eq!(["/held", "/held.csv"].map(|path| world.page(&support, path).status), [403; 2]);
 }

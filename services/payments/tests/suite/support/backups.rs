@@ -61,6 +61,34 @@ impl Embedded {
         self.copy_database(["backup", "live"]).await;
     }
 
+    /// Restores the database while the service runs.
+    pub(crate) async fn restore_database_beside_the_service(&self) {
+        let address = self.database_address();
+        if payments::database::connection::is_postgres(&address) {
+            with_connection(&address.replace("///live", "///postgres"), |server| {
+                server.batch("DROP DATABASE live WITH (FORCE)").unwrap();
+                server.batch("CREATE DATABASE live TEMPLATE backup").unwrap();
+            });
+        } else {
+            with_connection(&address, |live| {
+                live.batch(&format!("PRAGMA foreign_keys = OFF; ATTACH '{address}.backup' AS backup"))
+                    .unwrap();
+                let tables =
+                    live.column::<String>("SELECT name FROM backup.sqlite_master WHERE type = 'table'", &[]);
+                let copy = |table: &String| {
+                    format!(
+                        "DELETE FROM main.{table}; INSERT INTO main.{table} SELECT * FROM backup.{table};"
+                    )
+                };
+                let copies: String = tables.unwrap().iter().map(copy).collect();
+                live.transaction(|live| live.batch(&copies)).unwrap();
+            });
+        }
+        let have_connected =
+            async || self.probe_all("/healthz").await.iter().all(|text| text.starts_with("ok"));
+        self.until("the service has its database again", have_connected).await;
+    }
+
     /// The end of the wallet's log, to which [`Self::restore_wallet`] can go back.
     pub(crate) async fn back_up_wallet(&self) -> String {
         let url = format!("http://{}/v1/wallet/postings?limit=1", self.sandbox);
@@ -98,11 +126,11 @@ impl Embedded {
     /// Waits until no work is due, and the wallet has confirmed every entry.
     pub(crate) async fn settle(&self) {
         let is_settled = async || {
-            let metrics = self.probe("/metrics").await;
+            let metrics = self.probe_all("/metrics").await;
             let open = "SELECT COUNT(*) FROM ledger_entry WHERE confirmed_at IS NULL";
             ["payments_due 0", "payments_catch_up_seconds 0"]
                 .iter()
-                .all(|line| metrics.lines().any(|it| it == *line))
+                .all(|line| metrics.iter().all(|text| text.lines().any(|it| it == *line)))
                 && self.in_database(|database| database.count(open, &[]).unwrap()) == 0
         };
         self.hurry_until("all work is done", is_settled).await;

@@ -3,14 +3,17 @@
 
 use super::world::{HOOK_SECRET, World, amount, free_address, json_of, pause};
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, post};
 use node::{Clock, Shutdown};
 use payments::configuration::Configuration;
 use payments::money::Amount;
 use payments::time::{Time, TimeSource};
 use payments_sandbox::{Faults, Settings};
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use ring::hmac;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -21,6 +24,9 @@ use testing::wait::Deadline;
 
 pub(crate) const DAY: i64 = 86_400;
 pub(crate) const KEY: &str = "sk_test_1";
+/// The longest delays of [`Embedded::interleave`]: of the wallet's answers, and of transactions.
+pub(crate) const MAX_WALLET_PAUSE: Duration = Duration::from_millis(400);
+const MAX_TRANSACTION_PAUSE: Duration = Duration::from_millis(4);
 
 type Replacement = Box<dyn Fn(&str) -> Option<(u16, Value)> + Send>;
 
@@ -30,15 +36,36 @@ struct Interception {
     requests: Vec<String>,
     /// Whether the wallet executes writes without answering them.
     loses_answers: bool,
+    /// Whether the provider's webhooks are dropped.
+    loses_webhooks: bool,
+    /// The source of random pauses, and their probability.
+    pauses: Option<(SmallRng, f64)>,
+}
+
+impl Interception {
+    /// Sometimes returns a time of up to `longest`.
+    fn pause(&mut self, longest: Duration) -> Option<Duration> {
+        let (random, share) = self.pauses.as_mut()?;
+        random.random_bool(*share).then(|| longest.mul_f64(random.random()))
+    }
+}
+
+/// One instance of the service.
+struct Instance {
+    /// The name of its configuration file.
+    settings: &'static str,
+    metrics: String,
+    /// How far its clock is ahead of the test's.
+    lead: Duration,
 }
 
 pub(crate) struct Embedded {
     world: World,
-    metrics: String,
+    instances: Vec<Instance>,
     seconds_ahead: Arc<AtomicI64>,
     pub(crate) clock: TimeSource,
     interception: Arc<Mutex<Interception>>,
-    running: Option<(Shutdown, JoinHandle<()>)>,
+    running: Vec<(Shutdown, JoinHandle<()>)>,
 }
 
 impl std::ops::Deref for Embedded {
@@ -60,10 +87,28 @@ async fn intercept(State(state): State<Arc<Mutex<Interception>>>, request: Reque
         Some((status, body)) => (StatusCode::from_u16(status).unwrap(), body.to_string()).into_response(),
         None => {
             let response = next.run(request).await;
+            let pause =
+                state.lock().unwrap().pause(MAX_WALLET_PAUSE).filter(|_| line.contains(" /v1/wallet/"));
+            if let Some(pause) = pause {
+                tokio::time::sleep(pause).await;
+            }
             let is_lost = line.starts_with("POST /v1/wallet/") && state.lock().unwrap().loses_answers;
             if is_lost { StatusCode::GATEWAY_TIMEOUT.into_response() } else { response }
         }
     }
+}
+
+/// The route through which the sandbox's webhooks reach the service, unless they are to be lost.
+fn webhook_relay(world: &World, interception: Arc<Mutex<Interception>>) -> MethodRouter {
+    let (http, url) = (world.http.clone(), format!("http://{}/v1/webhooks/sandbox", world.service));
+    post(async move |headers: HeaderMap, body: String| {
+        if interception.lock().unwrap().loses_webhooks {
+            return StatusCode::OK;
+        }
+        let signature = [("stripe-signature", headers["stripe-signature"].to_str().unwrap())];
+        let answer = http.send("POST", &url, &signature, body).await;
+        answer.map_or(StatusCode::BAD_GATEWAY, |answer| StatusCode::from_u16(answer.status).unwrap())
+    })
 }
 
 impl Embedded {
@@ -90,7 +135,7 @@ impl Embedded {
         });
         let settings = Settings {
             key: KEY.to_owned(),
-            webhook_url: format!("http://{}/v1/webhooks/sandbox", world.service),
+            webhook_url: format!("http://{sandbox}/relay"),
             webhook_secret: HOOK_SECRET.to_owned(),
             requests_per_second: 0,
             pay_out_schedule: Default::default(),
@@ -101,25 +146,59 @@ impl Embedded {
             payments_sandbox::open(listener.local_addr().unwrap(), None, settings, clock.clone()).unwrap();
         let interception = Arc::default();
         tokio::spawn(timers);
-        tokio::spawn(
-            axum::serve(listener, router.layer(from_fn_with_state(Arc::clone(&interception), intercept)))
-                .into_future(),
-        );
-        let mut embedded = Self { world, metrics, seconds_ahead, clock, interception, running: None };
+        let router = router
+            .layer(from_fn_with_state(Arc::clone(&interception), intercept))
+            .route("/relay", webhook_relay(&world, Arc::clone(&interception)));
+        tokio::spawn(axum::serve(listener, router).into_future());
+        let instances = vec![Instance { settings: "payments.toml", metrics, lead: Duration::ZERO }];
+        let mut embedded = Self { world, instances, seconds_ahead, clock, interception, running: Vec::new() };
         embedded.open_accounts(&["alice", "bob", "carol", "market"]).await;
         embedded.serve().await;
         embedded
     }
 
-    /// Starts the service.
+    /// Starts all instances of the service.
     pub(crate) async fn serve(&mut self) {
-        let (settings, secrets) = Configuration::load(&self.directory.path().join("payments.toml")).unwrap();
-        let (clock, shutdown) = (self.clock.clone(), Shutdown::default());
-        let own = shutdown.clone();
-        let thread =
-            std::thread::spawn(move || payments::service::run(&settings, &secrets, clock, &own).unwrap());
-        self.running = Some((shutdown, thread));
-        self.until("the service starts", async || self.probe("/healthz").await.starts_with("ok")).await;
+        for Instance { settings, lead, .. } in &self.instances {
+            let (settings, secrets) = Configuration::load(&self.directory.path().join(settings)).unwrap();
+            let (shared, lead, interception) = (self.clock.clone(), *lead, Arc::clone(&self.interception));
+            // The service reads its clock before each transaction, so a pause here lets another instance come first.
+            let clock = TimeSource::new(move || {
+                let pause = interception.lock().unwrap().pause(MAX_TRANSACTION_PAUSE);
+                pause.into_iter().for_each(std::thread::park_timeout);
+                shared.now().after(lead)
+            });
+            let shutdown = Shutdown::default();
+            let own = shutdown.clone();
+            let thread =
+                std::thread::spawn(move || payments::service::run(&settings, &secrets, clock, &own).unwrap());
+            self.running.push((shutdown, thread));
+        }
+        let have_started =
+            async || self.probe_all("/healthz").await.iter().all(|text| text.starts_with("ok"));
+        self.until("the service starts", have_started).await;
+    }
+
+    /// Adds an instance on the same database. Its clock is ahead by more than a lease, so it also takes up the work that
+    /// the first one is doing.
+    pub(crate) async fn add_instance(&mut self) {
+        self.stop_service();
+        let (folder, metrics) = (self.directory.path(), free_address());
+        let settings = std::fs::read_to_string(folder.join("payments.toml")).unwrap();
+        let settings = settings.replace(&self.instances[0].metrics, &metrics);
+        let [listen, own] = [&self.service, &free_address()].map(|address| format!("listen = \"{address}\""));
+        std::fs::write(folder.join("second.toml"), settings.replace(&listen, &own)).unwrap();
+        self.instances.push(Instance { settings: "second.toml", metrics, lead: Duration::from_secs(11) });
+        self.serve().await;
+    }
+
+    /// From now on this share of the service's transactions, and of the wallet's answers, is delayed.
+    pub(crate) fn interleave(&self, seed: u64, share: f64) {
+        self.interception.lock().unwrap().pauses = Some((SmallRng::seed_from_u64(seed), share));
+    }
+
+    pub(crate) fn lose_webhooks(&self, are_lost: bool) {
+        self.interception.lock().unwrap().loses_webhooks = are_lost;
     }
 
     /// From now on the wallet's answers to writes are lost, until [`Self::kill_service`].
@@ -139,8 +218,8 @@ impl Embedded {
     }
 
     pub(crate) fn stop_service(&mut self) {
-        if let Some((shutdown, thread)) = self.running.take() {
-            shutdown.request();
+        self.running.iter().for_each(|(shutdown, _)| shutdown.request());
+        for (_, thread) in self.running.drain(..) {
             let _ = thread.join();
         }
     }
@@ -172,10 +251,41 @@ impl Embedded {
         }
     }
 
+    /// What the first instance answers at its address for metrics.
     pub(crate) async fn probe(&self, path: &str) -> String {
-        let response =
-            self.http.send("GET", &format!("http://{}{path}", self.metrics), &[], String::new()).await;
-        response.map(|response| String::from_utf8_lossy(&response.body).into_owned()).unwrap_or_default()
+        self.probe_all(path).await.remove(0)
+    }
+
+    pub(crate) async fn probe_all(&self, path: &str) -> Vec<String> {
+        let mut texts = Vec::new();
+        for Instance { metrics, .. } in &self.instances {
+            let response =
+                self.http.send("GET", &format!("http://{metrics}{path}"), &[], String::new()).await;
+            // An instance that does not answer yet says nothing.
+            texts.push(
+                response
+                    .map(|response| String::from_utf8_lossy(&response.body).into_owned())
+                    .unwrap_or_default(),
+            );
+        }
+        texts
+    }
+
+    /// Sends a request to the wallet that does not come from the service. Returns whether it has succeeded.
+    pub(crate) async fn ask_wallet(&self, path: &str, body: Value) -> bool {
+        let url = format!("http://{}/v1/wallet/{path}", self.sandbox);
+        self.http.send("POST", &url, &[], body.to_string()).await.unwrap().status == 200
+    }
+
+    pub(crate) async fn set_status(&self, account: &str, status: &str) {
+        // The answer may be one of those that are lost.
+        self.ask_wallet(&format!("accounts/{account}/status"), json!({"status": status})).await;
+        assert_eq!(self.object(&format!("wallet/accounts/{account}")).await["status"], status);
+    }
+
+    /// The sum of the list of held money, which must all be euros.
+    pub(crate) fn listed_as_held(&self) -> Amount {
+        self.output(&["held"]).lines().skip(1).map(|row| amount(row.split(',').nth(3).unwrap())).sum()
     }
 
     pub(crate) async fn request(&self, path: &str, body: Value) -> (u16, Value) {

@@ -25,7 +25,8 @@
 //!   loggers' hosts and no majority contradicts it.
 //! - A protocol violation closes only the offending gateway incarnation.
 //! - Commands from gateways are sequenced only while fewer than `rings.uncommitted` frames are uncommitted.
-//!   An adopted log, the frames that begin an epoch, a tick or a snapshot marker can exceed that limit.
+//!   An adopted log, the frames that begin an epoch, a snapshot marker and operators' commands can exceed
+//!   that limit. Operators' commands go before the gateways' queued commands.
 //! - Quarantined commands and snapshot positions are recorded in the log, so the log is self-contained.
 //! - Each scheduled command in the application's [`app::Agenda`] carries its scheduled time as its timestamp,
 //!   and all other frames before it have earlier timestamps. A log's last timestamp therefore shows which

@@ -7,8 +7,8 @@
 //!
 //! A grant names one process, so a restarted sequencer never resumes its old epoch, and each epoch has a
 //! single writer. The leader publishes frames without waiting for earlier ones to commit, up to
-//! `max_uncommitted`. It applies its own frames to its state only when they commit, exactly as a standby
-//! does, so it can step down without rolling anything back.
+//! `max_uncommitted`, which operators' commands may exceed. It applies its own frames to its state only when
+//! they commit, exactly as a standby does, so it can step down without rolling anything back.
 
 mod administration;
 mod candidate;
@@ -549,47 +549,60 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
+    /// How many more commands may be sequenced before the limit on uncommitted commands is reached.
+    fn capacity(&self) -> usize {
+        self.settings.max_uncommitted.saturating_sub(self.following.uncommitted())
+    }
+
     /// Does the leader's work outside the fast path: sequences queued and self-originated commands, and asks
     /// gateways to retransmit missing ones.
     fn lead(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
-        let opens_now = !leader.is_open_stamped && leader.grant.started;
-        leader.is_open_stamped |= opens_now;
-        let waits = leader.sequencer.time_limit() <= time;
-        let idle =
-            time.since(leader.sequencer.last_time()) >= self.settings.tick_interval && capacity > 0 && !waits;
-        let for_gateways = if waits { 0 } else { capacity };
-        let mut work = match self.stamp_own(|sequencer, out| sequencer.drain(now, for_gateways, out))? {
-            Ok(stamped) => stamped,
-            Err(violation) => {
-                tracing::error!(%violation, "a gateway broke the protocol: no more commands of this incarnation are accepted; restart it");
-                1
-            }
-        };
-        if opens_now {
+        let mut work = 0;
+        if !leader.is_open_stamped && leader.grant.started {
+            leader.is_open_stamped = true;
             self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &EpochOpen {}, out))?;
             work += 1;
         }
-        if idle {
-            self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &Tick {}, out))?;
-            work += 1;
-        }
+        // These go before the gateways' queued commands, which under overload use up all remaining capacity.
         work += self.stamp_steps(now)?;
         work += self.stamp_agenda(now)?;
         work += self.stamp_quarantines(now)?;
         work += self.stamp_operator_commands(now)?;
+        let capacity = self.capacity();
+        work += self.stamp_queued_commands(now, capacity)?;
+        // A gateway's silence must follow its queued orders in the log, or cancel-on-disconnect would miss them.
         work += self.stamp_gateway_presence(now)?;
         work += self.stamp_snapshot_marker(now, capacity)? + self.request_missing_commands(now)?;
         Ok(work)
     }
 
+    /// Sequences up to `capacity` of the gateways' queued commands, or a `Tick` if the log has been idle.
+    fn stamp_queued_commands(&mut self, now: Nanos, capacity: usize) -> anyhow::Result<usize> {
+        let (time, tick_interval) = (self.time(now), self.settings.tick_interval);
+        let SequencerState::Leader(leader) = &self.state else { return Ok(0) };
+        // Nothing may overtake a scheduled command that is due.
+        if capacity == 0 || leader.sequencer.time_limit() <= time {
+            return Ok(0);
+        }
+        self.stamp_own(|sequencer, out| match sequencer.drain(now, capacity, out) {
+            Ok(0) if time.since(sequencer.last_time()) >= tick_interval => {
+                sequencer.stamp_command(now, &Tick {}, out);
+                1
+            }
+            Ok(stamped) => stamped,
+            Err(violation) => {
+                tracing::error!(%violation, "a gateway broke the protocol: no more commands of this incarnation are accepted; restart it");
+                1
+            }
+        })
+    }
+
     /// Records the next newly quarantined position in the log, so that a replay of the log alone also skips
     /// that command.
     fn stamp_quarantines(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let capacity = self.capacity();
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let news = self.quarantined.iter().find(|entry| !leader.quarantined.contains(&entry.position));
         let Some(&Quarantine { position, by, why }) = news.filter(|_| capacity > 0) else { return Ok(0) };
         leader.quarantined.push(position);
@@ -602,15 +615,18 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     /// Sequences pending operator commands, using their numbers to skip any that the log already contains.
+    ///
+    /// They are exempt from the limit on uncommitted commands, so that a halt or a kill switch never waits for
+    /// members' traffic. The supervisors bound the excess: they accept only as many uncommitted commands as fit
+    /// in one datagram.
     fn stamp_operator_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let operator_commands = std::mem::take(&mut self.operator_commands);
         let mut work = 0;
         for command in &operator_commands {
-            let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
             // Dropping the rest of the list is safe, because the supervisors resend each command until it
             // commits.
             let SequencerState::Leader(leader) = &mut self.state else { break };
-            if !leader.is_open_stamped || capacity == 0 {
+            if !leader.is_open_stamped {
                 break;
             }
             if command.number <= leader.last_operator_command {
@@ -652,8 +668,8 @@ impl<T: Transport> SequencerNode<T> {
     /// Records in the log that a gateway has gone silent or come back. Cancel-on-disconnect for its clients
     /// depends on this.
     fn stamp_gateway_presence(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let capacity = self.capacity();
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let Some(change) =
             (leader.is_open_stamped && capacity > 0).then(|| leader.gateway_monitor.poll(now)).flatten()
         else {

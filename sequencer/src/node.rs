@@ -133,6 +133,8 @@ pub struct SequencerNode<T: Transport> {
     is_deaf: bool,
     /// The readiness reported in this sequencer's last heartbeat.
     was_ready: bool,
+    /// Whether this sequencer's last heartbeat reported that it is starved of CPU time.
+    was_starved: bool,
     /// When a graceful shutdown began, if one is in progress.
     shutdown_began_at: Option<Nanos>,
     /// When another sequencer last reported that it is ready to lead.
@@ -168,6 +170,7 @@ impl<T: Transport> SequencerNode<T> {
             traffic: Traffic::default(),
             clock_step: cluster::ClockOffset(0),
             was_ready: false,
+            was_starved: false,
             shutdown_began_at: None,
             successor_heard_at: None,
             are_incarnations_wanted: false,
@@ -768,14 +771,10 @@ impl<T: Transport> SequencerNode<T> {
         }
         let ready = self.is_ready();
         if now >= self.next_heartbeat_at || ready != self.was_ready {
-            if self.was_ready && self.leads() && self.ports.control.stands_still() {
-                tracing::warn!(
-                    "this process was stalled for most of the last seconds: it asks to be replaced"
-                );
-            }
+            let is_starved = self.check_starvation();
             self.was_ready = ready;
             self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
-            self.ports.control.send(Message::Heartbeat(NodeHeartbeat {
+            let heartbeat = NodeHeartbeat {
                 role: Role::Sequencer,
                 token: self.settings.token,
                 incarnation: Incarnation(0),
@@ -784,7 +783,8 @@ impl<T: Transport> SequencerNode<T> {
                 ready,
                 term: Term(0),
                 digest: None,
-            }));
+            };
+            self.ports.control.send(Message::Heartbeat(heartbeat.with_starvation(is_starved)));
             work += 1;
         }
         if self.ports.status_publisher.is_due(now) {

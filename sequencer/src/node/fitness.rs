@@ -1,5 +1,5 @@
-//! Decides whether this sequencer is fit to lead: its clock is confirmed, it is not starved of CPU, it hears
-//! the loggers, and it is not shutting down.
+//! Decides whether this sequencer is fit to lead: its clock is confirmed, it hears the loggers, and it is not
+//! shutting down. It also notices starvation, which the supervisors weigh against the state of the standbys.
 
 use super::{SequencerNode, SequencerState};
 use bus::Transport;
@@ -15,10 +15,19 @@ impl<T: Transport> SequencerNode<T> {
     /// Whether this sequencer is fit to lead. Supervisors prefer a ready sequencer, and replace an unready
     /// leader when one is available.
     pub(super) fn is_ready(&self) -> bool {
-        self.ports.control.is_clock_confirmed()
-            && !self.ports.control.stands_still()
-            && !self.is_deaf
-            && self.shutdown_began_at.is_none()
+        self.ports.control.is_clock_confirmed() && !self.is_deaf && self.shutdown_began_at.is_none()
+    }
+
+    /// Returns whether this process is starved of CPU time, and warns when a leader becomes so.
+    pub(super) fn check_starvation(&mut self) -> bool {
+        let is_starved = self.ports.control.stands_still();
+        if is_starved && !self.was_starved && self.leads() {
+            tracing::warn!(
+                "this process was stalled for most of the last seconds: give it more CPU time, or promote another sequencer"
+            );
+        }
+        self.was_starved = is_starved;
+        is_starved
     }
 
     /// Notices that this leader can send but not receive. No commands reach such a leader, so the supervisors

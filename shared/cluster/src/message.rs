@@ -141,7 +141,7 @@ pub struct NodeHeartbeat {
     /// sequencer or hot engine reports `false` to ask the supervisors to replace it.
     pub ready: bool,
     /// For an engine, the highest term that it knows. Loggers reuse this field for
-    /// [`NodeHeartbeat::acknowledged`].
+    /// [`NodeHeartbeat::acknowledged`], and sequencers for [`NodeHeartbeat::is_starved`].
     pub term: Term,
     /// The running digest of an engine at its position; `None` before the first frame. Loggers reuse this
     /// field for [`NodeHeartbeat::clock`].
@@ -181,6 +181,20 @@ impl NodeHeartbeat {
             distance.filter(|_| acknowledged != Position::GENESIS && acknowledged.epoch == self.epoch);
         let term = distance.and_then(|distance| u32::try_from(distance + 1).ok());
         Self { term: Term(term.unwrap_or(0)), ..self }
+    }
+
+    /// Whether a sequencer has been starved of CPU time for most of the last seconds. The heartbeat's layout
+    /// cannot change, so the flag is carried in `term`, which sequencers do not otherwise use. A starved
+    /// sequencer of release 0.5.0 or earlier reports instead that it is not ready.
+    #[must_use]
+    pub fn is_starved(&self) -> bool {
+        self.role == Role::Sequencer && self.term != Term(0)
+    }
+
+    /// Stores in a sequencer's heartbeat whether it is starved of CPU time.
+    #[must_use]
+    pub fn with_starvation(self, is_starved: bool) -> Self {
+        Self { term: Term(is_starved.into()), ..self }
     }
 }
 

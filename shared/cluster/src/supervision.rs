@@ -78,6 +78,9 @@ pub struct Roster {
 struct LastHeartbeat {
     heartbeat: NodeHeartbeat,
     at: Nanos,
+    /// How many committed commands the node had not applied when the heartbeat arrived. A later comparison
+    /// would count the heartbeat's age as lag.
+    lag: u64,
 }
 
 /// The progress of the current epoch's sequencer.
@@ -350,7 +353,8 @@ impl Supervisor {
                     }
                     _ => {}
                 }
-                self.heartbeats.insert(from, LastHeartbeat { heartbeat: *heartbeat, at: now });
+                let lag = self.committed.0.saturating_sub(heartbeat.position.seq.0);
+                self.heartbeats.insert(from, LastHeartbeat { heartbeat: *heartbeat, at: now, lag });
             }
             Message::Leader(leading) => self.handle_leader_heartbeat(now, *leading),
             Message::UsedIncarnations(used) => self.used_incarnations = Some(used.iter().copied().collect()),
@@ -478,6 +482,12 @@ impl Supervisor {
     /// it has no frames, or has applied one from after the fence.
     fn may_hold_lost_frames(&self, heartbeat: NodeHeartbeat) -> bool {
         heartbeat.position != Position::GENESIS && Some(heartbeat.position.epoch) <= self.fence
+    }
+
+    /// How many committed commands a node had not applied at its last heartbeat. A node that was never heard
+    /// has the highest lag.
+    fn lag_of(&self, node: NodeId) -> u64 {
+        self.heartbeats.get(&node).map_or(u64::MAX, |last| last.lag)
     }
 
     /// The last heartbeat of a node, if it is not older than the failover timeout.

@@ -163,10 +163,9 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     /// standing control messages, such as digest mismatches and the claim to be hot.
     pub(super) fn send_heartbeat(&mut self, now: Nanos, urgent: bool) -> usize {
         let epoch = self.gate.epoch();
-        // When shutting down, or when hot but starved of CPU time, report not ready so that the supervisors
-        // replace this engine.
-        let gives_way =
-            self.shutdown_began_at.is_some() || self.failover.is_hot() && self.control.stands_still();
+        // When shutting down, report not ready so that the supervisors replace this engine. Starvation is no such
+        // reason: under overload all engines are starved, and the successor already takes over from one that pauses.
+        let gives_way = self.shutdown_began_at.is_some();
         let (ready, term) = (self.failover.is_ready() && !gives_way, self.failover.term());
         let token = self.failover.token();
         let changed = self.last_heartbeat.is_none_or(|last| {

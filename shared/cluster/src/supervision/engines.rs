@@ -5,6 +5,13 @@ use crate::control_log::{ChangeReason, ControlRecord};
 use crate::message::HotEngine;
 use wire::{Nanos, NodeId, Seq, Term};
 
+/// A successor that lags by more committed commands than this gives way to an engine that keeps up. The limit is a
+/// quarter of the default `rings.engine`, so the change comes before gateways reject orders for that lag.
+const MAX_SUCCESSOR_LAG: u64 = 8_192;
+/// The highest lag of an engine that replaces a lagging successor. The margin keeps two engines that lag alike from
+/// taking turns.
+const MAX_REPLACEMENT_LAG: u64 = MAX_SUCCESSOR_LAG / 2;
+
 impl Supervisor {
     /// Proposes a new hot engine if there is none, or if the current one must be replaced.
     pub(super) fn name_hot_engine(&self, now: Nanos) -> Option<ControlRecord> {
@@ -101,14 +108,21 @@ impl Supervisor {
     }
 
     /// Chooses the successor (the standby that takes over if `hot` fails) and the engine that writes
-    /// snapshots. The `current` successor is kept as long as it is available and not drained.
+    /// snapshots. The `current` successor is kept as long as it is available and not drained, unless it
+    /// lags or has fallen silent while another engine keeps up.
     fn standbys(&self, now: Nanos, hot: NodeId, current: Option<NodeId>) -> (Option<NodeId>, Option<NodeId>) {
         let engines = self.roster.engines.iter().copied();
         let mut available: Vec<_> =
             engines.filter(|node| *node != hot && self.available_process(now, *node).is_some()).collect();
         available.sort_by_key(|node| self.control.operators().is_drained(*node));
         let stays = |node: &NodeId| available.contains(node) && !self.control.operators().is_drained(*node);
-        let successor = current.filter(stays).or(available.first().copied());
+        let keeps_up = |node: NodeId, max_lag| self.is_heard(now, node) && self.lag_of(node) <= max_lag;
+        let replacement =
+            available.iter().copied().find(|node| stays(node) && keeps_up(*node, MAX_REPLACEMENT_LAG));
+        let successor = match current.filter(stays).or(available.first().copied()) {
+            Some(lagging) if !keeps_up(lagging, MAX_SUCCESSOR_LAG) => replacement.or(Some(lagging)),
+            choice => choice,
+        };
         let other = available.iter().copied().find(|node| Some(*node) != successor);
         let wrong =
             self.heartbeat_of(now, hot).is_some_and(|heartbeat| self.control.is_fenced(hot, heartbeat.token));

@@ -20,7 +20,7 @@ pub enum Hearing {
 impl Supervisor {
     /// Whether a node has sent a recent heartbeat. "Recent" means half the failover timeout, so a supervisor
     /// notices that it is cut off before it declares any node dead.
-    fn is_heard(&self, now: Nanos, node: NodeId) -> bool {
+    pub(super) fn is_heard(&self, now: Nanos, node: NodeId) -> bool {
         self.heartbeats.get(&node).is_some_and(|last| now.since(last.at).0 <= self.timeouts.failover.0 / 2)
     }
 

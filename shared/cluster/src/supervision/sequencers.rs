@@ -4,12 +4,15 @@ use super::{LeaderProgress, MAX_DOUBLINGS, Supervisor};
 use crate::candidacy::Grant;
 use crate::control_log::{ChangeReason, ControlRecord};
 use crate::electorate::Voter;
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use wire::{Epoch, Nanos, NodeId};
 
 /// A sequencer is stalled after this many failover timeouts without progress. The number doubles after each
 /// replacement that did not help.
 const STALLED_AFTER: u64 = 4;
+/// A sequencer counts as caught up if it lacks fewer committed commands than this. Nothing is sequenced while a
+/// candidate fetches what it lacks. The limit is well above the lag of a healthy standby at the peak rate.
+const MAX_SEQUENCER_LAG: u64 = 32_768;
 
 impl Supervisor {
     /// Records that a sequencer's process has exited, so that failover need not wait for the timeout. A false
@@ -69,13 +72,39 @@ impl Supervisor {
         // that request is about to be withdrawn.
         let other =
             self.next_sequencer(now, Some(current)).filter(|_| leads && !self.is_newly_reachable(now));
-        let is_ready = |node| self.heartbeat_of(now, node).is_none_or(|heartbeat| heartbeat.ready);
-        let rank = |node| (!is_ready(node), self.candidate_rank(now, node));
-        if other.is_some_and(|(node, _)| is_ready(node) && rank(node) < rank(grant.sequencer)) {
+        if other.is_some_and(|(other, _)| self.would_lead_better(now, other, grant.sequencer, &leader)) {
             return Some(ChangeReason::Requested);
         }
         (leads && grant.started && *self.control.next_voters() != grant.loggers)
             .then_some(ChangeReason::Membership)
+    }
+
+    /// Whether it helps to replace a live `leader` with the sequencer `other`. Every change interrupts sequencing
+    /// and can drop uncommitted commands, which makes engines rebuild and an overload worse.
+    fn would_lead_better(
+        &self,
+        now: Nanos,
+        other: NodeId,
+        leader: NodeId,
+        progress: &LeaderProgress,
+    ) -> bool {
+        let Some(candidate) = self.heartbeat_of(now, other).filter(|heartbeat| heartbeat.ready) else {
+            return false;
+        };
+        let leading = self.heartbeat_of(now, leader);
+        if leading.is_some_and(|heartbeat| !heartbeat.ready) {
+            return true;
+        }
+        // A starved leader stays while it commits. Once its pauses approach the failover timeout, a sequencer
+        // that gets CPU time serves clients better.
+        let has_paused = now.since(progress.last_progress).0 >= self.timeouts.failover.0 / 2;
+        let is_starving = has_paused && leading.is_some_and(|heartbeat| heartbeat.is_starved());
+        let is_preferred = match self.candidate_rank(now, other).cmp(&self.candidate_rank(now, leader)) {
+            Ordering::Less => true,
+            Ordering::Equal => is_starving && !candidate.is_starved(),
+            Ordering::Greater => false,
+        };
+        is_preferred && self.lag_of(other) < MAX_SEQUENCER_LAG
     }
 
     /// How long an epoch may make no progress before its sequencer is replaced.
@@ -95,13 +124,15 @@ impl Supervisor {
 
     /// Chooses the sequencer process for the next epoch. In order of importance, it prefers one that:
     ///
-    /// 1. is ready,
+    /// 1. is ready: its clock is confirmed, and it is neither deaf nor shutting down,
     /// 2. is not `failed`,
     /// 3. cannot hold frames that were given up,
-    /// 4. operators have promoted, or at least not drained,
-    /// 5. is not on this supervisor's host,
-    /// 6. shares a process with the hot engine,
-    /// 7. has applied the most frames.
+    /// 4. is caught up, or else lags least, in steps of [`MAX_SEQUENCER_LAG`],
+    /// 5. operators have promoted, or at least not drained,
+    /// 6. is not starved of CPU time,
+    /// 7. is not on this supervisor's host,
+    /// 8. shares a process with the hot engine,
+    /// 9. has applied the most frames.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
@@ -119,7 +150,9 @@ impl Supervisor {
                     heartbeat.ready,
                     is_other,
                     !self.may_hold_lost_frames(*heartbeat),
+                    Reverse(self.lag_of(*node) / MAX_SEQUENCER_LAG),
                     Reverse(self.candidate_rank(now, *node)),
+                    !heartbeat.is_starved(),
                     is_remote,
                     is_with_hot_engine,
                     heartbeat.position.seq,

@@ -33,11 +33,15 @@ struct Bench {
 
 impl Bench {
     fn new() -> Self {
+        Self::with_nodes(&[1, 6], &[2, 3])
+    }
+
+    fn with_nodes(sequencers: &[u16], engines: &[u16]) -> Self {
         let ids = |nodes: &[u16]| nodes.iter().map(|node| NodeId(*node)).collect::<Vec<_>>();
         let roster = Roster {
             loggers: ids(&[4, 7, 8]),
-            engines: ids(&[2, 3]),
-            sequencers: ids(&[1, 6]),
+            engines: ids(engines),
+            sequencers: ids(sequencers),
             gateways: ids(&[5]),
         };
         let timeouts =
@@ -71,11 +75,15 @@ impl Bench {
 
     /// A running cluster: epoch 1 of sequencer 1 is open.
     fn running() -> Self {
-        let mut bench = Self::new();
+        Self::running_with(&[1, 6], &[2, 3])
+    }
+
+    fn running_with(sequencers: &[u16], engines: &[u16]) -> Self {
+        let mut bench = Self::with_nodes(sequencers, engines);
         for (role, nodes) in [
             (Role::Logger, &[4, 7, 8][..]),
-            (Role::Sequencer, &[1, 6]),
-            (Role::Engine, &[2, 3]),
+            (Role::Sequencer, sequencers),
+            (Role::Engine, engines),
             (Role::Gateway, &[5]),
         ] {
             for node in nodes {
@@ -1344,4 +1352,122 @@ fn a_leader_that_stays_cut_off_after_an_outage_gets_one_timeout_and_one_that_ret
         pass(&mut bench, FAILOVER);
         assert_eq!(bench.grants(), if returns { vec![] } else { vec![(2, 6, ChangeReason::Silent)] });
     }
+}
+
+/// The commit index of [`with_long_log`].
+const LONG_LOG: u64 = 1_000_000;
+
+/// A running cluster with a third sequencer 9 and a third engine 10, in which every node has applied a long log.
+fn with_long_log() -> Bench {
+    let mut bench = Bench::running_with(&[1, 6, 9], &[2, 3, 10]);
+    bench.here.iter_mut().for_each(|(_, present)| present.position = place(1, LONG_LOG));
+    bench.lead(1, 1, LONG_LOG, LONG_LOG);
+    bench.pass(2 * FAILOVER);
+    assert_eq!(bench.grants(), [(1, 1, ChangeReason::First)]);
+    bench
+}
+
+fn starve(bench: &mut Bench, sequencer: u16) {
+    bench.present(Role::Sequencer, sequencer, |present| *present = present.with_starvation(true));
+}
+
+fn restart_empty(bench: &mut Bench, sequencer: u16) {
+    bench.present(Role::Sequencer, sequencer, |present| {
+        (present.token, present.position) = (present.token + 1, Position::GENESIS);
+    });
+}
+
+#[test]
+fn a_starved_leader_is_kept_while_it_commits() {
+    let mut bench = with_long_log();
+    starve(&mut bench, 1);
+    for committed in LONG_LOG + 1..LONG_LOG + 30 {
+        bench.lead(1, 1, committed + 100, committed);
+        bench.pass(FAILOVER / 2 - 10);
+    }
+    assert_eq!(bench.grants(), []);
+}
+
+#[test]
+fn a_starved_leader_that_pauses_gives_way_only_to_a_standby_that_is_caught_up_and_not_starved() {
+    let mut bench = with_long_log();
+    starve(&mut bench, 1);
+    starve(&mut bench, 6);
+    restart_empty(&mut bench, 9);
+    bench.lead(1, 1, LONG_LOG + 100, LONG_LOG);
+    bench.pass(FAILOVER);
+    assert_eq!(bench.grants(), [], "one standby is starved too, and the other is empty");
+    bench.remove(6);
+    bench.pass(FAILOVER + 10);
+    assert_eq!(bench.grants(), [], "the only standby is empty");
+    bench.present(Role::Sequencer, 9, |present| present.position = place(1, LONG_LOG));
+    bench.pass(10);
+    assert_eq!(bench.grants(), [(2, 9, ChangeReason::Requested)]);
+}
+
+#[test]
+fn being_caught_up_ranks_above_starvation_but_not_above_readiness() {
+    for (is_ready, expected) in [(true, 6), (false, 1)] {
+        let mut bench = with_long_log();
+        // The other preferences would choose the restarted sequencer.
+        bench.supervisor.set_local_sequencers(vec![NodeId(6), NodeId(9)]);
+        for standby in [6, 9] {
+            starve(&mut bench, standby);
+            bench.present(Role::Sequencer, standby, |present| present.ready = is_ready);
+        }
+        bench.pass(10);
+        restart_empty(&mut bench, 1);
+        bench.leading = None;
+        bench.pass(10);
+        assert_eq!(bench.grants(), [(2, expected, ChangeReason::Restarted)]);
+    }
+}
+
+#[test]
+fn of_two_standbys_that_are_caught_up_the_one_that_is_not_starved_leads() {
+    let mut bench = with_long_log();
+    starve(&mut bench, 6);
+    (bench.leading, _) = (None, bench.remove(1));
+    bench.pass(FAILOVER + 20);
+    assert_eq!(bench.grants(), [(2, 9, ChangeReason::Silent)]);
+}
+
+#[test]
+fn a_drained_leader_waits_for_a_standby_to_catch_up_and_one_that_shuts_down_does_not() {
+    let mut bench = with_long_log();
+    restart_empty(&mut bench, 6);
+    restart_empty(&mut bench, 9);
+    bench.instruct(1, OperatorRequest::Node(NodeOperation::Drain(NodeId(1))));
+    bench.pass(2 * FAILOVER);
+    assert_eq!(bench.grants(), []);
+    bench.present(Role::Sequencer, 1, |present| present.ready = false);
+    bench.pass(10);
+    assert_eq!(bench.grants(), [(2, 6, ChangeReason::Requested)]);
+}
+
+fn successor(bench: &Bench) -> Option<u16> {
+    bench.supervisor.control().hot_engine()?.successor.map(|node| node.0)
+}
+
+#[test]
+fn a_lagging_successor_is_replaced_only_by_an_engine_that_keeps_up() {
+    let mut bench = with_long_log();
+    // The lags of engines 3 and 10, and the successor that follows from them.
+    for (lags, expected) in [([8_000, 0], 3), ([20_000, 6_000], 3), ([20_000, 1_000], 10), ([0, 1_000], 10)] {
+        for (engine, lag) in [3, 10].into_iter().zip(lags) {
+            bench.present(Role::Engine, engine, |present| present.position = place(1, LONG_LOG - lag));
+        }
+        bench.pass(2 * FAILOVER);
+        assert_eq!((hot_engine(&bench), successor(&bench)), (Some(2), Some(expected)), "{lags:?}");
+    }
+}
+
+#[test]
+fn a_frozen_successor_is_replaced_after_half_the_failover_timeout() {
+    let mut bench = with_long_log();
+    bench.remove(3);
+    bench.pass(FAILOVER / 2);
+    assert_eq!(successor(&bench), Some(3));
+    bench.pass(10);
+    assert_eq!(successor(&bench), Some(10));
 }

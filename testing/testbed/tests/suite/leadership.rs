@@ -24,12 +24,12 @@ fn a_leader_that_stands_still_nine_tenths_of_the_time_is_replaced() {
     hosts.start_all();
     let leader = hosts.leader();
     let others = [leader % 3 + 1, (leader + 1) % 3 + 1].map(|host| format!("sequencer-{host}"));
-    // Each pause is too short for a failover.
-    let is_replaced = (0..200).any(|_| {
+    // Each pause is shorter than the failover timeout, but longer than the half of it for which a starved leader is kept.
+    let is_replaced = (0..100).any(|_| {
         hosts.signal(leader, Signal::STOP);
-        park_timeout(Duration::from_millis(270));
+        park_timeout(Duration::from_millis(540));
         hosts.signal(leader, Signal::CONT);
-        park_timeout(Duration::from_millis(30));
+        park_timeout(Duration::from_millis(60));
         hosts.signal(leader, Signal::STOP);
         others.iter().any(|other| hosts.metric(other, "lockstep_sequencer_leading") == Some(1.0))
     });

@@ -4,6 +4,7 @@
 //! Of ten requests four are bids that rest, four cancel earlier bids, one is an offer, and one buys that offer: twelve reports.
 
 mod binary;
+pub mod polite;
 
 use super::messages::{ClientOrderIds, RequestId};
 use super::plan::{Pace, Plan, RunLength};
@@ -76,11 +77,19 @@ pub struct Outcome {
     pub fills: u64,
     /// Nanoseconds from a request to its first report, without the refused ones.
     pub latency: Histogram<u64>,
+    /// Like `latency`, but counted from when the socket took the request, so without its wait in this process.
+    pub latency_from_socket: Histogram<u64>,
     /// From the first request to the last answer.
     pub elapsed: Nanos,
 }
 
 impl Outcome {
+    fn new() -> anyhow::Result<Self> {
+        let latency = Histogram::new_with_bounds(1, 60 * Nanos::SECOND.0, 3)?;
+        let latency_from_socket = latency.clone();
+        Ok(Self { answered: 0, refused: 0, fills: 0, latency, latency_from_socket, elapsed: Nanos(0) })
+    }
+
     /// Answers a second that are no refusals.
     #[must_use]
     pub fn throughput(&self) -> f64 {
@@ -236,6 +245,15 @@ fn unless_blocked(result: std::io::Result<usize>) -> anyhow::Result<Option<usize
     }
 }
 
+/// A request without an answer.
+#[derive(Clone, Copy, PartialEq)]
+struct Waiting {
+    counts_from: Nanos,
+    /// When the socket took its last byte.
+    written_at: Nanos,
+    is_bid: bool,
+}
+
 struct Session {
     connection: Connection,
     codec: Codec,
@@ -243,12 +261,64 @@ struct Session {
     sent: u32,
     /// The accepted ones: a client does not cancel what may be rejected.
     bids: VecDeque<RequestId>,
-    /// When each request was sent and whether it is a bid, from the oldest unanswered one on; `None` once it is answered. A refusal overtakes other answers.
-    waiting: VecDeque<Option<(Nanos, bool)>>,
+    /// The requests from the oldest unanswered one on; `None` once it is answered. A refusal overtakes other answers.
+    waiting: VecDeque<Option<Waiting>>,
+    /// For each request that the socket has not taken completely, where it ends among the bytes of all requests.
+    unwritten: VecDeque<usize>,
+    /// The bytes of requests that the socket has taken.
+    written: usize,
 }
 
 impl Session {
+    /// Logs on the plan's client with this index.
+    fn log_on(plan: &Plan, index: usize, protocol: Protocol, clock: Clock) -> anyhow::Result<Self> {
+        let (client, mut connection) = (&plan.clients[index], Connection::open(plan, index)?);
+        let (instrument, account) =
+            (&plan.instruments[0], plan.accounts.get(index).copied().unwrap_or_default());
+        let codec = match protocol {
+            Protocol::Fix => {
+                connection.log_on(clock.now()).map(|()| Codec::Fix(Terms::new(instrument, account)))
+            }
+            Protocol::Binary => {
+                binary::log_on(&mut connection, client, instrument, account).map(Codec::Binary)
+            }
+        };
+        let codec = codec.with_context(|| format!("{client} cannot log on"))?;
+        connection.stream.set_nonblocking(true)?;
+        Ok(Self {
+            connection,
+            codec,
+            ids: ClientOrderIds::new(clock.now()),
+            sent: 0,
+            bids: VecDeque::new(),
+            waiting: VecDeque::new(),
+            unwritten: VecDeque::new(),
+            written: 0,
+        })
+    }
+
     fn send(&mut self, time: &[u8], counts_from: Nanos) {
+        self.encode_next(time, counts_from);
+        self.unwritten.push_back(self.written + self.connection.output.len());
+    }
+
+    /// Writes as much as the socket takes, and records `now` for each request that it has taken completely.
+    fn flush(&mut self, now: Nanos) -> anyhow::Result<()> {
+        let before = self.connection.output.len();
+        self.connection.flush()?;
+        self.written += before - self.connection.output.len();
+        let complete = self.unwritten.partition_point(|end| *end <= self.written);
+        // Unwritten requests have no answer yet, so they are the last of `waiting`.
+        let first = self.waiting.len() - self.unwritten.len();
+        self.waiting
+            .range_mut(first..first + complete)
+            .flatten()
+            .for_each(|request| request.written_at = now);
+        self.unwritten.drain(..complete);
+        Ok(())
+    }
+
+    fn encode_next(&mut self, time: &[u8], counts_from: Nanos) {
         let id = RequestId(self.sent);
         let step = match id.0 % 10 {
             8 => Step::Offer,
@@ -262,7 +332,8 @@ impl Session {
             },
         };
         self.sent += 1;
-        self.waiting.push_back(Some((counts_from, matches!(step, Step::Bid(_)))));
+        let is_bid = matches!(step, Step::Bid(_));
+        self.waiting.push_back(Some(Waiting { counts_from, written_at: counts_from, is_bid }));
         let (terms, cancelled) = match (&self.codec, step) {
             (Codec::Binary(terms), _) => {
                 return terms.write(step, id, &self.ids, &mut self.connection.output);
@@ -299,14 +370,17 @@ impl Session {
             at += len;
             outcome.fills += u64::from(is_fill);
             let place = request.and_then(|request| (request.0 as usize).checked_sub(oldest));
-            let Some((sent, is_bid)) = place.and_then(|place| self.waiting.get_mut(place)?.take()) else {
+            let Some(Waiting { counts_from, written_at, is_bid }) =
+                place.and_then(|place| self.waiting.get_mut(place)?.take())
+            else {
                 continue;
             };
             outcome.answered += 1;
             if is_refusal {
                 outcome.refused += 1;
             } else {
-                outcome.latency.saturating_record(now.since(sent).0);
+                outcome.latency.saturating_record(now.since(counts_from).0);
+                outcome.latency_from_socket.saturating_record(now.since(written_at).0);
                 self.bids.extend(request.filter(|_| is_bid));
             }
         }
@@ -352,34 +426,11 @@ fn read_fix(
 pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
     plan.check_flow()?;
     let (clock, finders) = (Clock::start(), Finders::new());
-    let log_on = |index: usize| {
-        let (client, mut connection) = (&plan.clients[index], Connection::open(plan, index)?);
-        let (instrument, account) =
-            (&plan.instruments[0], plan.accounts.get(index).copied().unwrap_or_default());
-        let codec = match protocol {
-            Protocol::Fix => {
-                connection.log_on(clock.now()).map(|()| Codec::Fix(Terms::new(instrument, account)))
-            }
-            Protocol::Binary => {
-                binary::log_on(&mut connection, client, instrument, account).map(Codec::Binary)
-            }
-        };
-        let codec = codec.with_context(|| format!("{client} cannot log on"))?;
-        connection.stream.set_nonblocking(true)?;
-        anyhow::Ok(Session {
-            connection,
-            codec,
-            ids: ClientOrderIds::new(clock.now()),
-            sent: 0,
-            bids: VecDeque::new(),
-            waiting: VecDeque::new(),
-        })
-    };
+    let log_on = |index| Session::log_on(plan, index, protocol, clock);
     let mut sessions = (0..plan.clients.len()).map(log_on).collect::<anyhow::Result<Vec<_>>>()?;
     let descriptors: Vec<_> = sessions.iter().map(|session| session.connection.stream.as_raw_fd()).collect();
     let mut idle = Idle::new(plan.thread.idle, &descriptors).context("cannot set up waiting for sockets")?;
-    let latency = Histogram::new_with_bounds(1, 60 * Nanos::SECOND.0, 3)?;
-    let mut outcome = Outcome { answered: 0, refused: 0, fills: 0, latency, elapsed: Nanos(0) };
+    let mut outcome = Outcome::new()?;
     let began = clock.now();
     let (most, until) = match (plan.amount, plan.pace) {
         (RunLength::Requests(count), _) => (count, Nanos(u64::MAX)),
@@ -437,7 +488,7 @@ pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Resu
             }
             Pace::Recorded { .. } => unreachable!("the plan is checked"),
         }
-        sessions.iter_mut().try_for_each(|session| session.connection.flush())?;
+        sessions.iter_mut().try_for_each(|session| session.flush(now))?;
         if matches!(plan.pace, Pace::Rate(_)) && missing > LONG_QUEUE && !has_more {
             std::thread::park_timeout(Duration::from_millis(1));
         }

@@ -4,6 +4,7 @@ mod abuse;
 mod approvals;
 mod build_rules;
 mod burst;
+mod bystanders;
 mod commit;
 mod customers;
 mod failover;

@@ -2,6 +2,7 @@
 //! new cluster, in turns with a baseline that does only the work of an order, and with the same cluster of another build.
 
 use super::baseline::Baseline;
+use super::bystanders::{self, Bystanders};
 use super::machine::{thread_times, with_stalls, written_bytes};
 use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::lean::Protocol;
@@ -18,6 +19,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use wire::Nanos;
 
+/// How long a cluster is watched before the load begins.
+const IDLE_TIME: Duration = Duration::from_secs(1);
+
 const ROWS: [&str; 12] = [
     "answers a second",
     "rejected, %",
@@ -31,6 +35,15 @@ const ROWS: [&str; 12] = [
     "and in the load, us",
     "bytes written for a request",
     "idle cluster, % of a core",
+];
+
+/// The further figures of a run under overload, each with its goal.
+const OVERLOAD_ROWS: [(&str, &str); 5] = [
+    ("polite member: accepted, %", ">=99"),
+    ("polite member: p99, ms", "<=100"),
+    ("accepted from the socket on: p99, ms", "<=250"),
+    ("executed, as a share of the peak", ">=0.85"),
+    ("slowest halt until its commit, ms", "<=250"),
 ];
 
 /// The options of the benchmark.
@@ -117,6 +130,56 @@ fn measure(
     (binaries, protocol, transport): (&Path, Protocol, Transport),
     shutdown: &Shutdown,
 ) -> anyhow::Result<Figures> {
+    with_cluster(args, (binaries, transport), shutdown, |_, processes, load| {
+        Ok(observe(processes, (load, protocol), shutdown)?.0)
+    })
+}
+
+/// Offers a new cluster 1.5 times the `peak` rate, and returns the values of [`ROWS`] and of [`OVERLOAD_ROWS`].
+fn measure_overload(
+    args: &ThroughputArgs,
+    binaries: &Path,
+    peak: f64,
+    shutdown: &Shutdown,
+) -> anyhow::Result<(Figures, [f64; OVERLOAD_ROWS.len()])> {
+    // The additional session belongs to the polite member.
+    let args =
+        ThroughputArgs { rate: Some((1.5 * peak) as u64), sessions: args.sessions + 1, ..args.clone() };
+    with_cluster(&args, (binaries, args.transport), shutdown, |configuration, processes, load| {
+        let plan_of = |clients: &[String]| {
+            Plan { clients: clients.to_vec(), ..load.clone() }.with_accounts(configuration)
+        };
+        let (greedy, polite) = load.clients.split_at(args.sessions - 1);
+        let (greedy, polite) = (plan_of(greedy), plan_of(polite));
+        let (observed, bystanders) = std::thread::scope(|scope| {
+            let bystanders = scope.spawn(|| {
+                std::thread::park_timeout(IDLE_TIME);
+                bystanders::observe(configuration, &polite, from_seconds(args.seconds), shutdown)
+            });
+            (observe(processes, (&greedy, Protocol::Fix), shutdown), bystanders.join())
+        });
+        let (figures, outcome) = observed?;
+        let Bystanders { polite, slowest_halt } =
+            bystanders.ok().context("the operator's thread panicked")??;
+        let millis = |nanos: u64| micros(nanos) / 1e3;
+        let further = [
+            100.0 * (polite.answered - polite.refused) as f64 / polite.answered as f64,
+            millis(polite.latency.value_at_quantile(0.99)),
+            millis(outcome.latency_from_socket.value_at_quantile(0.99)),
+            outcome.throughput() / peak,
+            millis(slowest_halt.0),
+        ];
+        Ok((figures, further))
+    })
+}
+
+/// Starts a cluster, calls `measure` with its configuration, its processes and the load, and kills it.
+fn with_cluster<R>(
+    args: &ThroughputArgs,
+    (binaries, transport): (&Path, Transport),
+    shutdown: &Shutdown,
+    measure: impl FnOnce(&Configuration, &[Pid], &Plan) -> anyhow::Result<R>,
+) -> anyhow::Result<R> {
     let directory = temporary_directory()?;
     let running = transport.start()?;
     let aeron = running.driver_directory();
@@ -159,7 +222,7 @@ fn measure(
     let mut processes: Vec<Pid> = cluster.processes().into_iter().map(|(_, process)| process).collect();
     processes.sort_by_key(|process| process.as_raw_nonzero());
     processes.dedup();
-    let figures = observe(&processes, (&load, protocol), shutdown);
+    let figures = measure(cluster.configuration(), &processes, &load);
     cluster.kill_all();
     figures
 }
@@ -181,7 +244,7 @@ fn measure_baseline(args: &ThroughputArgs, shutdown: &Shutdown) -> anyhow::Resul
     let (baseline, fronts) = Baseline::order_path(&std::env::current_exe()?, directory.path())?;
     let plan = LocalPlan { sessions: args.sessions, ..LocalPlan::default() };
     let load = args.load(fronts.into_iter().map(Into::into).collect(), &plan);
-    observe(&baseline.processes(), (&load, Protocol::Fix), shutdown)
+    Ok(observe(&baseline.processes(), (&load, Protocol::Fix), shutdown)?.0)
 }
 
 /// Watches processes without load, and then under it.
@@ -189,7 +252,7 @@ fn observe(
     processes: &[Pid],
     (load, protocol): (&Plan, Protocol),
     shutdown: &Shutdown,
-) -> anyhow::Result<Figures> {
+) -> anyhow::Result<(Figures, lean::Outcome)> {
     let clock = Clock::start();
     let counters = || -> anyhow::Result<[f64; 3]> {
         let written: anyhow::Result<u64> = processes.iter().map(|process| written_bytes(*process)).sum();
@@ -197,7 +260,7 @@ fn observe(
     };
 
     let (idle_since, idle_before) = (clock.now(), cpu_time(processes)?);
-    std::thread::park_timeout(Duration::from_secs(1));
+    std::thread::park_timeout(IDLE_TIME);
     let before = counters()?;
     let idle = (before[0] - idle_before) / clock.now().since(idle_since).0 as f64;
     let threads = || -> anyhow::Result<BTreeMap<_, _>> {
@@ -218,7 +281,7 @@ fn observe(
     let busiest = threads()?.into_iter().map(spent).max().unwrap_or(0);
 
     let each = |counter: usize| (after[counter] - before[counter]) / outcome.answered as f64;
-    Ok([
+    let figures = [
         outcome.throughput(),
         100.0 * outcome.refused as f64 / outcome.answered as f64,
         micros(outcome.latency.value_at_quantile(0.5)),
@@ -231,13 +294,15 @@ fn observe(
         each(1) / 1e3,
         each(2),
         100.0 * idle,
-    ])
+    ];
+    Ok((figures, outcome))
 }
 
 pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     ensure!(args.pairs > 0 && args.seconds > 0 && args.sessions > 0, "every number must be above zero");
     let own = binaries_beside_this_one()?;
     let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
+    let mut overload_rows = <[Pairs; OVERLOAD_ROWS.len()]>::default();
     for pair in 1..=args.pairs {
         let protocol = if args.binary_protocol { Protocol::Binary } else { Protocol::Fix };
         let mut measured = measure(args, (&own, protocol, args.transport), shutdown)?;
@@ -253,11 +318,9 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
                 measure(args, (&own, Protocol::Fix, Transport::Multicast), shutdown)?
             }
             None if args.overload => {
-                let offered = ThroughputArgs { rate: Some((1.5 * measured[0]) as u64), ..args.clone() };
-                std::mem::replace(
-                    &mut measured,
-                    measure(&offered, (&own, protocol, args.transport), shutdown)?,
-                )
+                let (overloaded, further) = measure_overload(args, &own, measured[0], shutdown)?;
+                overload_rows.iter_mut().zip(further).for_each(|(row, value)| row.0.push((value, f64::NAN)));
+                std::mem::replace(&mut measured, overloaded)
             }
             None => [f64::NAN; ROWS.len()],
         };
@@ -292,6 +355,12 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
             write!(out, " {:>11} {:>7}", text(rival.baseline(), 1), text(rival.ratio(), 2))?;
         }
         writeln!(out)?;
+    }
+    if args.overload {
+        writeln!(out, "\n{:<44}{:>12}{:>12}", "medians at 1.5 times the peak", "this build", "goal")?;
+        for ((name, goal), row) in OVERLOAD_ROWS.iter().zip(&overload_rows) {
+            writeln!(out, "{name:<44}{:>12}{goal:>12}", text(row.measured(), 2))?;
+        }
     }
     Ok(())
 }

@@ -110,3 +110,20 @@ fn latency_is_measured_beside_the_same_baseline() {
     let row = text.lines().find_map(|line| line.strip_prefix("answers a second")).unwrap();
     assert!(row.split_whitespace().take(2).all(|rate| rate.parse::<f64>().unwrap() > 0.0), "{text}");
 }
+
+#[test]
+fn the_benchmark_of_overload_reports_on_a_polite_member_and_on_halts() {
+    let options =
+        "bench throughput --pairs 1 --seconds 1 --window 1 --shape development --no-baseline --overload";
+    let output = std::process::Command::new(support::lockstep()).args(options.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    for label in [
+        "polite member: accepted, %",
+        "accepted from the socket on: p99, ms",
+        "slowest halt until its commit, ms",
+    ] {
+        let row = text.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_else(|| panic!("{text}"));
+        assert!(row.split_whitespace().next().unwrap().parse::<f64>().unwrap() > 0.0, "{text}");
+    }
+}

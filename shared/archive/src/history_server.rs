@@ -11,7 +11,7 @@ use crate::message::{
 use crate::snapshot_head::{HEAD_LEN, SnapshotHead};
 use crate::snapshot_store::SnapshotStore;
 use cluster::Role;
-use journal::{History, HistoryError, ReportRange, Stream, Tail, TailError};
+use journal::{History, HistoryError, ReportRange, ReportReader, Stream, Tail, TailError};
 use rustix::io::Errno;
 use seal::{ChannelError, Key};
 use std::fs::File;
@@ -208,6 +208,7 @@ fn is_final(error: &io::Error) -> bool {
 impl HistoryServerSettings {
     /// Answers requests until the connection ends.
     fn answer(&self, connection: &mut Connection, peer: SocketAddr) -> Result<(), MessageError> {
+        let mut reader = (Epoch(0), ReportReader::default());
         while let Some(request) = read_message(connection)? {
             // The state is cheap to send, and followers reject their clients if it comes late.
             if request != Request::State {
@@ -237,7 +238,7 @@ impl HistoryServerSettings {
                     };
                     write_message(connection, &reply)?;
                 }
-                Request::Reports { upto, count } => self.reports(connection, upto, count)?,
+                Request::Reports { upto, count } => self.reports(connection, &mut reader, upto, count)?,
                 Request::Follow { from } => self.follow(connection, from)?,
                 Request::Beginning { seq, upto } => match self.metadata(seq, upto) {
                     Ok(bytes) => {
@@ -358,8 +359,15 @@ impl HistoryServerSettings {
         Ok(())
     }
 
-    /// Serves a `Reports` request, provided that the event journal has reached `upto`.
-    fn reports(&self, connection: &mut Connection, upto: Outbound, count: u32) -> Result<(), MessageError> {
+    /// Serves a `Reports` request, provided that the event journal has reached `upto`. `reader` remembers
+    /// where this connection's earlier ranges ended, together with the epoch in which it read them.
+    fn reports(
+        &self,
+        connection: &mut Connection,
+        (read_in, reader): &mut (Epoch, ReportReader),
+        upto: Outbound,
+        count: u32,
+    ) -> Result<(), MessageError> {
         let count = count as usize;
         if count > MAX_SESSIONS {
             let text = format!("{count} sessions are more than {MAX_SESSIONS} at once");
@@ -375,12 +383,20 @@ impl HistoryServerSettings {
         let Some(events) = &self.events else {
             return write_message(connection, &Reply::Refused(NO_JOURNAL.to_owned()));
         };
-        if self.events_epoch.epoch().is_none() {
+        let Some(epoch) = self.events_epoch.epoch() else {
             return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
+        };
+        // The logger may truncate its event journal when a new epoch starts.
+        if std::mem::replace(read_in, epoch) != epoch {
+            *reader = ReportReader::default();
         }
         let landmarks = self.events_landmarks.get().cloned().unwrap_or_default();
         let found = landmarks.last_event(events).and_then(|last| {
-            if last < upto { Ok(Err(last)) } else { landmarks.reports(events, &wanted).map(Ok) }
+            if last < upto {
+                Ok(Err(last))
+            } else {
+                reader.reports(events, &landmarks, last, &wanted).map(Ok)
+            }
         });
         match found {
             Ok(Ok(bytes)) => {

@@ -13,6 +13,9 @@ use wire::{NodeId, Outbound, SessionId, prelude};
 
 /// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+/// The connections are closed after this long without a request. Until then, each logger remembers where the
+/// sessions' last ranges ended, and reads on from there.
+const KEEP_CONNECTIONS: Duration = Duration::from_secs(2);
 /// The delay before a failed request is retried at the next logger.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 /// One message is logged per this many consecutive failures.
@@ -70,8 +73,14 @@ impl ReportFetcher {
         let (requests, wanted) = channel();
         let (finds, found) = channel();
         let allowed = Arc::default();
-        let thread =
-            ReportThread { loggers, allowed: Arc::clone(&allowed), wanted, finds, waiting: VecDeque::new() };
+        let thread = ReportThread {
+            loggers,
+            allowed: Arc::clone(&allowed),
+            wanted,
+            finds,
+            waiting: VecDeque::new(),
+            connections: BTreeMap::new(),
+        };
         std::thread::Builder::new().name("recall".to_owned()).spawn(move || thread.run())?;
         Ok(Self { allowed, requests, found })
     }
@@ -99,6 +108,8 @@ struct ReportThread {
     wanted: Receiver<(ReportRange, Outbound)>,
     finds: Sender<FetchedReports>,
     waiting: VecDeque<(ReportRange, Outbound)>,
+    /// The open connections, by index in `loggers`.
+    connections: BTreeMap<usize, HistoryClient>,
 }
 
 impl ReportThread {
@@ -108,7 +119,11 @@ impl ReportThread {
         let (mut logger, mut fruitless) = (0, 0_u32);
         loop {
             if self.waiting.is_empty() {
-                let Ok(ask) = self.wanted.recv() else { return };
+                let next = self.wanted.recv_timeout(KEEP_CONNECTIONS).or_else(|_| {
+                    self.connections.clear();
+                    self.wanted.recv()
+                });
+                let Ok(ask) = next else { return };
                 self.waiting.push_back(ask);
             }
             self.waiting.extend(self.wanted.try_iter());
@@ -160,26 +175,32 @@ impl ReportThread {
     }
 
     fn fetch(
-        &self,
+        &mut self,
         logger: usize,
         batch: &[(ReportRange, Outbound)],
     ) -> Result<Option<Vec<u8>>, ClientError> {
         let is_allowed = |id| self.allowed.lock().unwrap_or_else(PoisonError::into_inner).contains(id);
-        let Some((_, logger)) = self.loggers.get(logger).filter(|(id, _)| is_allowed(id)) else {
+        let Some((_, peer)) = self.loggers.get(logger).filter(|(id, _)| is_allowed(id)) else {
             return Ok(None);
         };
         let upto = batch.iter().map(|(_, upto)| *upto).max().unwrap_or_default();
         let wanted: Vec<ReportRange> = batch.iter().map(|(reports, _)| *reports).collect();
-        HistoryClient::connect(*logger, CONNECT_TIMEOUT)?.fetch_reports(upto, &wanted)
+        let kept = self.connections.remove(&logger);
+        let mut client = kept.map_or_else(|| HistoryClient::connect(*peer, CONNECT_TIMEOUT), Ok)?;
+        let found = client.fetch_reports(upto, &wanted)?;
+        self.connections.insert(logger, client);
+        Ok(found)
     }
 
     /// Asks the other loggers if the response of logger `asked` lacks events, and returns the fullest
     /// response. One journal may begin later than the others, or have a damaged event.
-    fn complete(&self, asked: usize, batch: &[(ReportRange, Outbound)], found: Vec<u8>) -> Vec<u8> {
+    fn complete(&mut self, asked: usize, batch: &[(ReportRange, Outbound)], found: Vec<u8>) -> Vec<u8> {
         let wanted = batch.iter().map(|(range, _)| range.upto.0.saturating_sub(range.behind.0) as usize);
         if events(&found).count() >= wanted.sum() {
             return found;
         }
+        // Reports that no logger sends count as lost, so do not rely on a connection that may have ended.
+        self.connections.retain(|logger, _| *logger == asked);
         let others = (0..self.loggers.len()).filter(|logger| *logger != asked);
         let responses = others.filter_map(|logger| self.fetch(logger, batch).ok()?);
         responses.fold(found, |best, other| if other.len() > best.len() { other } else { best })

@@ -31,6 +31,11 @@ pub(crate) struct Piece {
 }
 
 impl Piece {
+    /// A piece that reads at most `read_len` bytes at a time, which must be enough for any record.
+    pub(crate) fn with_read_len(read_len: usize) -> Self {
+        Self { read_len, ..Self::new() }
+    }
+
     pub(crate) fn new() -> Self {
         Self { read_len: PIECE_LEN, stored: vec![0; PIECE_LEN], stored_len: 0, unpacked: Vec::new() }
     }
@@ -219,6 +224,16 @@ impl SegmentCursor {
             self.offset = before;
         }
         Ok(is_there)
+    }
+
+    /// Where the cursor's next record begins, or will begin.
+    pub(crate) fn position(&self) -> Landmark {
+        Landmark { segment: self.first(), number: self.next, offset: self.offset }
+    }
+
+    /// Moves the cursor to a [position](Self::position) that a cursor of this segment has had.
+    pub(crate) fn return_to(&mut self, position: Landmark) {
+        (self.offset, self.next) = (position.offset, position.number);
     }
 
     /// Moves the cursor to the segment's first record.

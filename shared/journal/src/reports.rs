@@ -5,10 +5,10 @@ use crate::files;
 use crate::header::Stream;
 use crate::history::{Piece, SegmentCursor, SegmentFile};
 use crate::landmarks::Landmarks;
-use crate::segment::padded_len;
+use crate::report_reader::{ResumePoint, events};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use wire::{Event, Outbound, ReportSeq, SessionId, prelude};
+use wire::{Event, Outbound, ReportSeq, SessionId};
 
 /// A range of one client session's events, identified by their per-session report numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,6 +65,16 @@ impl Landmarks {
     /// # Errors
     /// A file cannot be read, or does not hold the next record.
     pub fn reports(&self, dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalError> {
+        self.search(dir, wanted, &mut BTreeMap::new())
+    }
+
+    /// Like [`Landmarks::reports`], but also adds to `ends` where each range ends.
+    pub(crate) fn search(
+        &self,
+        dir: &Path,
+        wanted: &[ReportRange],
+        ends: &mut BTreeMap<SessionId, ResumePoint>,
+    ) -> Result<Vec<u8>, JournalError> {
         let mut missing: Missing = wanted
             .iter()
             .filter(|reports| reports.behind < reports.upto)
@@ -80,12 +90,12 @@ impl Landmarks {
             let (mut cursor, mut last) = (SegmentCursor::to_the_end(segment, dir), u64::MAX);
             for landmark in self.of_segment(first) {
                 if !missing.is_empty() && cursor.move_to(landmark)? {
-                    found.push(find_up_to(&mut cursor, last, &mut missing, &mut piece)?);
+                    found.push(find_up_to(&mut cursor, last, &mut missing, ends, &mut piece)?);
                     last = landmark.number - 1;
                 }
             }
             cursor.rewind();
-            found.push(find_up_to(&mut cursor, last, &mut missing, &mut piece)?);
+            found.push(find_up_to(&mut cursor, last, &mut missing, ends, &mut piece)?);
         }
         found.reverse();
         Ok(found.concat())
@@ -98,6 +108,7 @@ fn find_up_to(
     cursor: &mut SegmentCursor,
     last: u64,
     missing: &mut Missing,
+    ends: &mut BTreeMap<SessionId, ResumePoint>,
     piece: &mut Piece,
 ) -> Result<Vec<u8>, JournalError> {
     let mut found = Vec::new();
@@ -106,20 +117,24 @@ fn find_up_to(
     // them, the rest of the segment is skipped. Without this shortcut, a long resend, which fetches many
     // small ranges, would read all newer segments in full for each range.
     let mut passed = BTreeSet::new();
-    while passed.len() < missing.len() && cursor.read(piece, last)? {
-        let mut rest = piece.messages();
-        while let Ok(prelude) = prelude::peek(rest) {
-            let length = usize::from(prelude.length);
-            let (session, report) = wire::event::addressee(rest);
+    while passed.len() < missing.len()
+        && let start = cursor.position()
+        && cursor.read(piece, last)?
+    {
+        for (number, event) in events(piece) {
+            let (session, report) = wire::event::addressee(event);
             if let Some((behind, upto)) = missing.get(&session)
                 && *behind < report
                 && report <= *upto
             {
                 // Skip a damaged event. The receiver can detect the gap in the report numbers.
-                if Event::read(&rest[..length]).is_ok() {
-                    found.extend_from_slice(&rest[..length]);
+                if Event::read(event).is_ok() {
+                    found.extend_from_slice(event);
                 }
                 lowest.entry(session).or_insert(report);
+                if report == *upto {
+                    ends.entry(session).or_insert(ResumePoint::new(report, number, start));
+                }
             }
             // Once a session's report number reaches the end of its wanted range, no wanted event can follow
             // in this segment. Do not conclude that from a very high number: report numbers wrap around to 1
@@ -129,7 +144,6 @@ fn find_up_to(
             {
                 passed.insert(session);
             }
-            rest = &rest[padded_len(length)..];
         }
     }
     for (session, lowest) in lowest {

@@ -54,6 +54,23 @@ fn wanted(session: u32, behind: u32, upto: u32) -> ReportRange {
 }
 
 #[test]
+fn a_long_backlog_arrives_complete_in_small_ranges_while_the_journal_grows() {
+    let logger = Logger::start(&frames(1));
+    let mut journal = journal(&logger);
+    (1..=3_000).for_each(|number| journal.append(&event(number)).unwrap());
+    let mut fetcher = ReportFetcher::start(vec![(NodeId(1), logger.peer)]).unwrap();
+    fetcher.allow_only(vec![NodeId(1)]);
+    let mut backlog = Vec::new();
+    for chunk in 0..10 {
+        let last = 3_001 + u64::from(chunk);
+        journal.append(&event(last)).unwrap();
+        fetcher.request(wanted(1, 100 * chunk, 100 * (chunk + 1)), Outbound(last));
+        backlog.extend(wait(&mut fetcher).events);
+    }
+    assert!(backlog.into_iter().eq((1..3_000).step_by(3).flat_map(event)));
+}
+
+#[test]
 fn each_session_gets_its_own_events_once_the_journal_holds_all() {
     let logger = Logger::start(&frames(1));
     let mut journal = journal(&logger);

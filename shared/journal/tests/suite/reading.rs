@@ -346,6 +346,75 @@ fn landmarks_of_truncated_events_mislead_no_search() {
     assert_eq!(landmarks.last_event(dir.path()).unwrap(), Outbound(20));
 }
 
+/// Reads the ranges, each given as (session, behind, upto).
+fn read_ranges(
+    reader: &mut journal::ReportReader,
+    dir: &std::path::Path,
+    ranges: &[(u32, u32, u32)],
+) -> Vec<u8> {
+    let range = |&(session, behind, upto): &(u32, u32, u32)| ReportRange {
+        session: SessionId(session),
+        behind: ReportSeq(behind),
+        upto: ReportSeq(upto),
+    };
+    let wanted: Vec<_> = ranges.iter().map(range).collect();
+    reader.reports(dir, &journal::Landmarks::default(), last_event(dir).unwrap(), &wanted).unwrap()
+}
+
+#[test]
+fn a_backlog_is_read_forwards_without_searching_the_newer_segments_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let all = events(&[1; 600]);
+    append_all(&mut open(dir.path(), Stream::Events).0, &all);
+    let mut reader = journal::ReportReader::default();
+    assert_eq!(read_ranges(&mut reader, dir.path(), &[(1, 0, 20)]), all[..20].concat());
+    assert_eq!(read_ranges(&mut reader, dir.path(), &[(1, 20, 40)]), all[20..40].concat());
+    // A backward search would fail at this file.
+    let files = segments(dir.path());
+    std::fs::write(&files[files.len() - 2], b"nothing of a segment").unwrap();
+    assert_eq!(read_ranges(&mut reader, dir.path(), &[(1, 40, 150)]), all[40..150].concat());
+    assert_eq!(read_ranges(&mut reader, dir.path(), &[(1, 170, 200)]), all[170..200].concat());
+}
+
+#[test]
+fn a_resume_point_does_not_outlast_a_restart_of_the_report_numbers() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut journal = open(dir.path(), Stream::Events).0;
+    append_all(&mut journal, &events(&[1; 100]));
+    let mut reader = journal::ReportReader::default();
+    read_ranges(&mut reader, dir.path(), &[(1, 0, 10)]);
+    read_ranges(&mut reader, dir.path(), &[(1, 10, 20)]);
+    let later = events(&[&[2; 300][..], &[1; 100]].concat());
+    append_all(&mut journal, &later[100..]);
+    assert_eq!(read_ranges(&mut reader, dir.path(), &[(1, 20, 30)]), later[320..330].concat());
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+    #[test]
+    fn a_reader_with_resume_points_finds_the_same_events_as_a_search_while_the_journal_grows(
+        sessions in prop::collection::vec(1..4_u32, 300),
+        steps in prop::collection::vec([(0..3_u32, 0..12_u32), (0..2_u32, 0..25_u32), (0..2_u32, 0..4_u32)], 10),
+    ) {
+        let dir = tempfile::tempdir().unwrap();
+        let (all, mut journal) = (events(&sessions), open(dir.path(), Stream::Events).0);
+        let (mut reader, mut ranges) = (journal::ReportReader::default(), [(1, 0, 0), (2, 0, 0), (3, 0, 0)]);
+        for (step, new) in steps.iter().zip(all.chunks(30)) {
+            append_all(&mut journal, new);
+            for ((_, behind, upto), (skipped, count)) in ranges.iter_mut().zip(step) {
+                (*behind, *upto) = (*upto + skipped, *upto + skipped + count);
+            }
+            let by_session = |bytes: Vec<u8>| {
+                let mut found: Vec<_> = wire::prelude::messages(&bytes).map(<[u8]>::to_vec).collect();
+                found.sort_by_key(|event| event::addressee(event).0);
+                found
+            };
+            let searched = read_ranges(&mut journal::ReportReader::default(), dir.path(), &ranges);
+            prop_assert_eq!(by_session(read_ranges(&mut reader, dir.path(), &ranges)), by_session(searched));
+        }
+    }
+}
+
 #[test]
 fn an_empty_journal_has_no_event() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,8 +1,8 @@
-//! The commands that the leading sequencer issues on its own: trading calendar steps, and definitions for
-//! configuration entries that are not in the log yet.
+//! The commands that the leading sequencer issues on its own: trading calendar steps, definitions for
+//! configuration entries that are not in the log yet, and the limit on the age of orders.
 //!
 //! A new leader works out what is outstanding from the log alone, so a failover does not repeat these
-//! commands. Where the configuration contradicts the log, the log wins.
+//! commands. Where the configuration contradicts a definition in the log, the log wins.
 
 use crate::calendar_steps::CalendarSteps;
 use crate::defined::{Defined, encode};
@@ -13,6 +13,7 @@ use node::{Configuration, FoundingCommand};
 use std::collections::VecDeque;
 use wire::attachment::KeepPhases;
 use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
+use wire::extra::SetMaxOrderAge;
 use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
 /// The first rules version that records session CompIDs in the log.
@@ -37,6 +38,8 @@ pub struct ExchangeAgenda {
     /// Pending commands that record the configured sessions' CompIDs in the log, for those that it does not
     /// have yet.
     names: VecDeque<NameSession>,
+    /// The limit on the age of orders that this leader knows the log to have.
+    max_order_age: Option<Nanos>,
 }
 
 impl Agenda for ExchangeAgenda {
@@ -52,6 +55,7 @@ impl Agenda for ExchangeAgenda {
         let mut present = self.committed.clone();
         log.adopted.iter().for_each(|frame| present.apply(frame));
         self.rules = log.rules;
+        self.max_order_age = present.max_order_age;
         self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), log.since, time);
         self.additions.clear();
         self.names.clear();
@@ -100,6 +104,14 @@ impl Agenda for ExchangeAgenda {
             let commands = self.additions.pop_front()?;
             return Some(commands.into_iter().map(|founding| self.definition(time, founding)).collect());
         }
+        let max_order_age = self.configuration.extensions.max_order_age;
+        // Wait for the additions, so that a configuration entry's remaining commands directly follow its
+        // first ones.
+        let has_turn = self.additions.is_empty() && uncommitted < limit;
+        if has_turn && self.rules.rejects_old_orders() && self.max_order_age != Some(max_order_age) {
+            self.max_order_age = Some(max_order_age);
+            return Some(vec![OwnCommand::of_extra(&SetMaxOrderAge { limit: max_order_age })]);
+        }
         // `NameSession` commands can be numerous and no client waits for them, so issue them only while the
         // window of uncommitted commands is less than half full.
         if uncommitted >= limit / 2 {
@@ -131,6 +143,7 @@ impl ExchangeAgenda {
             calendar_steps: CalendarSteps::new(None, Nanos(0), Nanos(0)),
             additions: VecDeque::new(),
             names: VecDeque::new(),
+            max_order_age: None,
         }
     }
 
@@ -257,4 +270,32 @@ fn groups(founding: &[FoundingCommand]) -> Vec<Vec<FoundingCommand>> {
         groups.entry(founding.entry()).or_insert_with(Vec::new).push(*founding);
     }
     groups.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Lets the agenda take over a log, and returns the commands that it issues to set the age of orders.
+    fn limits_set(agenda: &mut ExchangeAgenda, rules: Rules) -> Vec<OwnCommand> {
+        agenda.begin(Nanos(1), Takeover { adopted: &[], rules, founded: 0, since: Nanos(1) });
+        let commands = std::iter::from_fn(|| agenda.poll_commands(Nanos(1), 0, 100)).flatten();
+        commands.filter(|command| command.kind == wire::ExtraCommandKind::SetMaxOrderAge as u8).collect()
+    }
+
+    #[test]
+    fn under_rules_10_a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
+        let path =
+            std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml");
+        let configuration = Configuration::load(&path).expect("the default cluster");
+        let mut agenda = ExchangeAgenda::new(&configuration);
+        assert_eq!(limits_set(&mut agenda, Rules(9)), []);
+        let own = OwnCommand::of_extra(&SetMaxOrderAge { limit: configuration.extensions.max_order_age });
+        let other = OwnCommand::of_extra(&SetMaxOrderAge { limit: Nanos(7) });
+        for OwnCommand { kind, body, .. } in [other, own.clone()] {
+            assert_eq!(limits_set(&mut agenda, Rules(10)), std::slice::from_ref(&own));
+            agenda.handle_committed(&Logged::Administration { kind, body: body.into(), is_own: true });
+        }
+        assert_eq!(limits_set(&mut agenda, Rules(10)), []);
+    }
 }

@@ -4,13 +4,19 @@ use app::{Logged, OwnCommand};
 use node::FoundingCommand;
 use node::configuration::Definitions;
 use wire::frame::{FRAME_HEADER_LEN, Origin};
-use wire::{AttachmentBuffer, Command, Event, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq, prelude};
+use wire::{
+    AttachmentBuffer, Command, Event, ExtraCommand, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq,
+    prelude,
+};
 
 /// The reference data (instruments, accounts and so on) that the log has defined up to some position. It is
 /// built only from the log's frames, or from a snapshot and the frames after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Defined {
     pub(crate) definitions: Definitions,
+    /// The limit on the age of orders. Snapshots' definitions lack it, so it may be unknown although it is
+    /// set.
+    pub(crate) max_order_age: Option<Nanos>,
     /// The unbroken series of administrative commands at the end of the log that sequencers issued
     /// themselves. They reveal whether a leader failed partway through the commands of one configuration
     /// entry.
@@ -29,7 +35,7 @@ impl Defined {
                 definitions.handle_attached(&data, event.attachments());
             }
         }
-        Self { definitions, last: Vec::new() }
+        Self { definitions, max_order_age: None, last: Vec::new() }
     }
 
     /// Applies the next frame.
@@ -38,6 +44,11 @@ impl Defined {
             && let Ok(command) = Command::read(*kind, body)
         {
             self.definitions.handle_command(&command);
+        }
+        if let Logged::Administration { kind, body, .. } = frame
+            && let Ok(ExtraCommand::SetMaxOrderAge(command)) = ExtraCommand::read(*kind, body)
+        {
+            self.max_order_age = Some(command.limit);
         }
         match frame {
             Logged::Administration { is_own: true, .. } => self.last.push(frame.clone()),

@@ -70,6 +70,8 @@ pub struct Exchange {
     pub(crate) rules: Rules,
     /// When the current trading day began. It is 0 until a day has ended under rules version 2 or later.
     pub(crate) day_began: Nanos,
+    /// See [`crate::orders::age`].
+    pub(crate) max_order_age: Nanos,
     pub(crate) instruments: Instruments,
     pub(crate) sessions: Sessions,
     pub(crate) disconnects: Disconnects,
@@ -158,6 +160,8 @@ pub(crate) struct CommandContext<'e> {
     /// The log's hash chain at this command. It is the exchange's only source of randomness.
     pub(crate) chain: Chain,
     pub(crate) attachments: Attachments<'e>,
+    /// Whether the request was older than the limit when it was sequenced.
+    pub(crate) is_too_old: bool,
 }
 
 impl<'e> CommandContext<'e> {
@@ -172,6 +176,7 @@ impl<'e> CommandContext<'e> {
             corridor: None,
             chain: input.at.chain,
             attachments: Attachments::NONE,
+            is_too_old: false,
         }
     }
 
@@ -204,6 +209,7 @@ impl Exchange {
             epoch: Epoch(0),
             rules: Rules(0),
             day_began: Nanos(0),
+            max_order_age: crate::orders::age::UNLIMITED,
             instruments: Instruments::new(limits.instruments),
             sessions: Sessions::new(limits.sessions),
             disconnects: Disconnects::new(limits.sessions),
@@ -450,11 +456,15 @@ impl Exchange {
         attachments: Attachments<'_>,
         events: &mut EventSink,
         upkeep: Upkeep,
+        is_too_old: bool,
     ) {
         let extension = extension.filter(|_| self.rules.commands_have_extensions());
         let ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules.forgets_old_ids());
-        let context =
-            &mut CommandContext { ids: ids.unwrap_or_default(), ..CommandContext::new(input, events) };
+        let context = &mut CommandContext {
+            ids: ids.unwrap_or_default(),
+            is_too_old,
+            ..CommandContext::new(input, events)
+        };
         if upkeep == Upkeep::Due {
             if self.has_moving_entries {
                 self.move_index_entries();
@@ -723,11 +733,29 @@ impl StateMachine for Exchange {
             {
                 self.evict_cl_ord_ids();
                 if !self.execute_fast(input, own_id, events) {
-                    self.execute(input, extension, attachments, events, Upkeep::Done);
+                    self.execute(input, extension, attachments, events, Upkeep::Done, false);
                 }
             }
-            _ => self.execute(input, extension, attachments, events, Upkeep::Due),
+            _ => self.execute(input, extension, attachments, events, Upkeep::Due, false),
         }
+        self.free_noted_holdings();
+        crate::audit::after_command(self, input);
+    }
+
+    #[inline(always)]
+    fn max_request_age(&self) -> Nanos {
+        self.max_order_age
+    }
+
+    #[cold]
+    fn apply_too_old(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        self.execute(input, extension, attachments, events, Upkeep::Due, true);
         self.free_noted_holdings();
         crate::audit::after_command(self, input);
     }
@@ -780,6 +808,7 @@ impl StateMachine for Exchange {
                 crate::audit::after_command(self, input);
             }
             ExtraCommand::NextSlice(body) => self.report_next_slice(body.after, context),
+            ExtraCommand::SetMaxOrderAge(body) => self.max_order_age = body.limit,
             ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
             // If the active rules version has no ledger batches, the command is ignored. No rejection is
             // needed, because gateways send no batches under such a version.

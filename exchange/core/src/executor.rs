@@ -183,6 +183,8 @@ fn apply(
         && let Ok(AnyCommand::Extra(command)) = frame.any_command()
     {
         machine.apply_extra(&input, command, frame.attachments(), events);
+    } else if frame.header().age() > machine.max_request_age() {
+        machine.apply_too_old(&input, frame.extension(), frame.attachments(), events);
     } else {
         machine.apply_attached(&input, frame.extension(), frame.attachments(), events);
     }

@@ -91,6 +91,24 @@ pub trait StateMachine: Sized {
         self.apply_extended(input, extension, events);
     }
 
+    /// The [age](wire::FrameHeader::age) above which a request is passed to [`StateMachine::apply_too_old`].
+    /// By default there is no limit.
+    fn max_request_age(&self) -> Nanos {
+        Nanos(u64::MAX)
+    }
+
+    /// Called instead of [`StateMachine::apply_attached`] for a request that is older than
+    /// [`StateMachine::max_request_age`]. The default implementation applies it regardless.
+    fn apply_too_old(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        self.apply_attached(input, extension, attachments, events);
+    }
+
     /// Applies an `ExtraCommand`, a kind added in rules version 6 or later. `input` carries its position and
     /// timestamp, with a placeholder `Tick` as the command. The default implementation applies only that
     /// tick.

@@ -210,7 +210,7 @@ mod tests {
             use ExtraCommandKind::{AuditNote, Propose, WithdrawProposal};
             // A proposal and its withdrawal need the permission of the proposed command. Only supervisors
             // issue audit notes.
-            let has_none = kind.from_gateway() || matches!(kind, Propose | WithdrawProposal | AuditNote);
+            let has_none = !kind.from_operator() || matches!(kind, Propose | WithdrawProposal | AuditNote);
             assert_eq!(of_kind(*kind as u8).requirement(&ExchangeSchema).is_err(), has_none, "{kind:?}");
         }
     }

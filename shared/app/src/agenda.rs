@@ -21,6 +21,11 @@ impl OwnCommand {
     pub fn of<B: CommandBody>(body: &B) -> Self {
         Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
     }
+
+    /// Like [`OwnCommand::of`], for a command that was added in rules version 6 or later.
+    pub fn of_extra<B: wire::ExtraCommandBody>(body: &B) -> Self {
+        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
+    }
 }
 
 /// A summary of a log frame, limited to what an `Agenda` needs to decide which commands the sequencer should

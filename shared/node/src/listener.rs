@@ -83,6 +83,11 @@ impl<'de> Deserialize<'de> for Proxies {
     }
 }
 
+/// The number of bytes that have arrived at a socket and have not been read.
+pub fn unread_bytes(socket: impl std::os::fd::AsFd) -> std::io::Result<usize> {
+    Ok(usize::try_from(rustix::io::ioctl_fionread(socket)?).unwrap_or(usize::MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -213,6 +213,8 @@ pub enum AttachmentKind {
     ConfirmedReport = 0xC7,
     /// [`EndOfSlice`].
     EndOfSlice = 0xC8,
+    /// [`TooOld`].
+    TooOld = 0xC9,
 }
 
 /// An attachment with a fixed layout.

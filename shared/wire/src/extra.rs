@@ -280,6 +280,14 @@ bodies! {
         act: OperatorAction,
     }
 
+    /// Sets the [age](crate::FrameHeader::age) above which a new order, or a replace that adds risk, is
+    /// rejected. Only the sequencer issues this command, from its configuration. Produces no event. Since
+    /// rules version 10.
+    0x7A SetMaxOrderAge for "exchange" {
+        /// The limit.
+        limit: Nanos,
+    }
+
     /// Adds to the audit trail an operator's instruction that the supervisors carried out without the engine,
     /// such as draining a node. Only supervisors issue this command, and it changes no state. Since rules
     /// version 8.
@@ -306,6 +314,16 @@ impl ExtraCommandKind {
     #[must_use]
     pub const fn from_gateway(self) -> bool {
         (self as u8) < 0x40
+    }
+
+    /// Whether operators issue this command, or supervisors on their behalf.
+    #[must_use]
+    pub const fn from_operator(self) -> bool {
+        #[cfg(feature = "exchange")]
+        if matches!(self, Self::SetMaxOrderAge) {
+            return false;
+        }
+        !self.from_gateway()
     }
 }
 
@@ -336,6 +354,8 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::RecallIds(_)) => Rules(7),
             #[cfg(feature = "exchange")]
             Self::Extra(ExtraCommand::NextSlice(_)) => Rules(9),
+            #[cfg(feature = "exchange")]
+            Self::Extra(ExtraCommand::SetMaxOrderAge(_)) => Rules(10),
             Self::Extra(ExtraCommand::AuditNote(note))
                 if note.request as u8 >= crate::operators::ClusterRequest::SetOperator as u8 =>
             {
@@ -395,7 +415,8 @@ impl<'a> AnyCommand<'a> {
                 ExtraCommand::LedgerBatch(_)
                 | ExtraCommand::MassQuote(_)
                 | ExtraCommand::RecallIds(_)
-                | ExtraCommand::NextSlice(_),
+                | ExtraCommand::NextSlice(_)
+                | ExtraCommand::SetMaxOrderAge(_),
             ) => None,
         }
     }

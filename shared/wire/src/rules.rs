@@ -247,4 +247,7 @@ behaviours! {
     shares_frames since 10;
     /// The gateways' index of ids appends ascending ids, in files that earlier releases cannot read.
     appends_ids since 10;
+    /// A new order, or a replace that adds risk, is rejected if it has waited too long between its arrival at
+    /// the gateway and its sequencing.
+    rejects_old_orders since 10;
 }

@@ -18,7 +18,7 @@
 
 use crate::frame::{FRAME_HEADER_LEN, FrameHeader, header_of};
 use crate::prelude::{self, ATTACHED_VERSION, VERSION};
-use crate::{Chain, Frame, FrameError, Position, Seq, SourceSeq};
+use crate::{Chain, Frame, FrameError, Nanos, Position, Seq, SourceSeq};
 use std::ops::Range;
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -113,6 +113,16 @@ impl FrameBuilder {
             1 => {}
             _ => prelude::seal(&mut self.bytes),
         }
+        Some(&self.bytes)
+    }
+
+    /// Like [`FrameBuilder::finish`], but also [records](crate::arrival::write) when the commands arrived.
+    #[inline]
+    pub fn finish_with_arrival(&mut self, in_log_time: impl FnOnce(Nanos) -> Nanos) -> Option<&[u8]> {
+        if std::mem::take(&mut self.commands) == 0 {
+            return None;
+        }
+        crate::arrival::write(&mut self.bytes, in_log_time);
         Some(&self.bytes)
     }
 }
@@ -235,7 +245,7 @@ impl Commands<'_> {
         let Some(buffer) = &mut self.buffer else { return Some(self.frame) };
         let ((kind, payload), shared) = (take_entry(&mut self.entries)?, *self.frame.header());
         let length = FRAME_HEADER_LEN + payload.len();
-        let header = FrameHeader {
+        let mut header = FrameHeader {
             crc: 0,
             length: length as u16, // at most the length of the buffer
             kind: kind & !ATTACHED,
@@ -243,9 +253,9 @@ impl Commands<'_> {
             // All commands of an unsequenced frame have the sequence number 0.
             sequence: Seq({ shared.sequence }.0.saturating_sub(self.left)),
             source_seq: SourceSeq({ shared.source_seq }.0 - self.left),
-            reserved: [0; 6],
             ..shared
         };
+        header.reserved[0] = 0;
         buffer[..FRAME_HEADER_LEN].copy_from_slice(header.as_bytes());
         buffer[FRAME_HEADER_LEN..length].copy_from_slice(payload);
         let command = Frame::of_bytes(&buffer[..length])?;

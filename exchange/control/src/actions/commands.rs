@@ -32,7 +32,7 @@ pub fn kinds() -> Vec<String> {
     let base = CommandKind::ALL.iter().filter(|kind| kind.from_operator());
     let extra = ExtraCommandKind::ALL
         .iter()
-        .filter(|kind| !kind.from_gateway() && **kind != ExtraCommandKind::AuditNote);
+        .filter(|kind| kind.from_operator() && **kind != ExtraCommandKind::AuditNote);
     base.map(|kind| format!("{kind:?}"))
         .chain(extra.map(|kind| format!("{kind:?}")))
         .chain(ClusterRequest::ALL.iter().map(|request| format!("{request:?}")))
@@ -188,7 +188,8 @@ fn describe_extra(command: ExtraCommand<'_>, say: &Phrases<'_>) -> Option<String
         ExtraCommand::LedgerBatch(_)
         | ExtraCommand::MassQuote(_)
         | ExtraCommand::RecallIds(_)
-        | ExtraCommand::NextSlice(_) => {
+        | ExtraCommand::NextSlice(_)
+        | ExtraCommand::SetMaxOrderAge(_) => {
             return None;
         }
         _ => return None,

@@ -69,6 +69,7 @@ impl Exchange {
     fn begin_again_with(&mut self, limits: Limits) {
         let Ok(mut exchange) = Self::new(limits) else { return };
         (exchange.epoch, exchange.rules, exchange.day_began) = (self.epoch, self.rules, self.day_began);
+        exchange.max_order_age = self.max_order_age;
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
         exchange.cl_ord_ids.evicted = self.cl_ord_ids.evicted;
         exchange.seed_ledger(self.ledger.seed);

@@ -9,6 +9,7 @@ use crate::accounts::Accounts;
 use crate::accounts::settlement::{notional_value, required_funds};
 use crate::exchange::{CommandContext, Exchange};
 use crate::ledger::FIRST_ACCOUNT;
+use crate::orders::age;
 use crate::orders::checks::{self, RiskRequest};
 use crate::orders::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, ClosedOrder};
 use crate::orders::echoes::{EchoId, StringSource};
@@ -19,7 +20,7 @@ use crate::orders::new_order::Arrival;
 use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
-use wire::attachment::NamedOrder;
+use wire::attachment::{NamedOrder, TooOld};
 use wire::command::{CancelOrder, Phase, ReplaceOrder, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, CancelRejected, OrderStatus, RejectReason, Replaced, ResponseTo};
 use wire::extension::{Extended, GatewayRefusal};
@@ -153,6 +154,9 @@ impl Exchange {
                         self.report_crossed(&command.terms, |_| participant, context);
                     }
                     let change = self.check_replacement(slot, &command.terms, context)?;
+                    if context.is_too_old && self.adds_risk(slot, &change, context) {
+                        return Err(TooOld::REASON);
+                    }
                     Ok((slot, change))
                 })
             }
@@ -239,6 +243,14 @@ impl Exchange {
             );
             self.route_order(&mut order, &market, Arrival::Replaced, context);
         }
+    }
+
+    /// Whether the order stays open, and the replace has riskier terms or sets a stop condition.
+    #[cold]
+    fn adds_risk(&self, slot: Slot, change: &Replacement, context: &CommandContext<'_>) -> bool {
+        change.leaves > Qty(0)
+            && (age::adds_risk(self.orders.order(slot).terms(), &change.terms)
+                || !StopCondition::of(context.attachments).is_none())
     }
 
     /// Stores the attachments that the response to a cancel or replace must echo. If the order's current
@@ -574,6 +586,10 @@ impl Exchange {
         match text {
             Some(extension) => {
                 self.report_order(context, Addressee { session, echo }, &Extended { body, extension });
+            }
+            None if context.has_expired(reason) => {
+                let attached = age::with_mark(self.echoes.get(echo));
+                self.sessions.report_with(context.events, session, &body, attached.get());
             }
             None => self.report_order(context, Addressee { session, echo }, &body),
         }

@@ -2,6 +2,7 @@
 //! queues and their open and displayed quantities. Once an order closes, [`crate::orders::cl_ord_ids`] keeps
 //! its outcome until it is evicted or the day ends.
 
+pub(crate) mod age;
 pub(crate) mod cancel_replace;
 pub(crate) mod checks;
 pub(crate) mod cl_ord_ids;

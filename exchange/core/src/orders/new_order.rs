@@ -12,6 +12,7 @@ use crate::accounts::{Account, Accounts, Holding, HoldingId};
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::ledger::FIRST_ACCOUNT;
+use crate::orders::age;
 use crate::orders::checks::{self, RiskRequest};
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdKey, ClOrdIdRef, ClOrdIdState};
 use crate::orders::echoes::EchoId;
@@ -22,7 +23,7 @@ use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{LadderKind, Order, SessionLinks, accepts};
 use book::Slot;
 use cluster::planted::is_poison;
-use wire::attachment::Amount;
+use wire::attachment::{Amount, TooOld};
 use wire::command::{
     Checks, NewOrder, Permission, Phase, PostOnly, Side, Terms, TimeInForce, Trading, Verification,
 };
@@ -206,6 +207,10 @@ impl Exchange {
         let view = new_view(OrderId(0), terms, cl_ord_id, account);
         let order = OrderView { status: OrderStatus::Rejected, leaves: Qty(0), ..view };
         let body = Rejected { order, original, reason, reserved: [0; 7] };
+        if context.has_expired(reason) {
+            let attached = age::with_mark(context.attachments.returned());
+            return self.sessions.report_with(context.events, session, &body, attached.get());
+        }
         let key = &self.cl_ord_ids.key(session, cl_ord_id);
         let used = if self.rules.duplicates_show_the_order() {
             self.look_up(key, context.own_id())
@@ -223,7 +228,7 @@ impl Exchange {
         }
     }
 
-    /// Runs all checks on a new order: first the session, then the ClOrdID, then the terms.
+    /// Runs all checks on a new order: first the session, then the ClOrdID, the age and the terms.
     #[inline(always)]
     fn check_new_order(
         &mut self,
@@ -242,6 +247,9 @@ impl Exchange {
         }
         if !self.is_unused_id(key, context.own_id()) {
             self.reject_used(command, context)?;
+        }
+        if context.is_too_old {
+            return Err(TooOld::REASON.into());
         }
         Ok(self.check_terms(session, command.account, terms, condition?, context)?)
     }

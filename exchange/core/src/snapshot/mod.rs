@@ -48,7 +48,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 ///   customer settings
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
 /// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, trailing stops, pending mass cancels
-pub const SNAPSHOT_VERSION: u32 = 13;
+/// - 14 (rules version 10): the limit on the age of orders
+pub const SNAPSHOT_VERSION: u32 = 14;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";

@@ -132,6 +132,9 @@ impl Exchange {
         if head.version >= 13 {
             exchange.read_rules_9(from)?;
         }
+        if head.version >= 14 {
+            exchange.max_order_age = read_record(from, "maximum order age")?;
+        }
         exchange.accounts.count_holdings();
         exchange.scratch = Scratch::default();
         exchange.audit()?;

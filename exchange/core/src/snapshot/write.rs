@@ -34,8 +34,10 @@ impl Exchange {
     /// The version in which this state is written: the oldest that can hold all of it.
     #[must_use]
     pub fn snapshot_version(&self) -> u32 {
-        if self.rules.remembers_mass_cancels() {
+        if self.rules.rejects_old_orders() {
             SNAPSHOT_VERSION
+        } else if self.rules.remembers_mass_cancels() {
+            13
         } else if self.rules.has_proposals() {
             12
         } else if self.rules.has_attachments() {
@@ -171,6 +173,9 @@ impl Exchange {
         }
         if version >= 13 {
             self.write_rules_9(to)?;
+        }
+        if version >= 14 {
+            to.write_all(self.max_order_age.as_bytes())?;
         }
         Ok(())
     }

@@ -20,6 +20,7 @@ mod released_names;
 mod replica;
 mod rules_1;
 mod rules_accounts;
+mod rules_age;
 mod rules_auction;
 mod rules_continuous;
 mod rules_day_end;

@@ -10,7 +10,7 @@ use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair
 use test_exchange::support::{GATEWAY, INCARNATION, account_name, act, cl_ord_id, open_account, transfer};
 use wire::command::{AssignSession, RulesVersion, TransferMode, TransferMoney, Verification};
 use wire::customers::FIRST_CREATED;
-use wire::extra::{AuditNote, CreateCustomer, OpenAccountFor, VoidHold};
+use wire::extra::{AuditNote, CreateCustomer, OpenAccountFor, SetMaxOrderAge, VoidHold};
 use wire::keys::{Scopes, TokenHash};
 use wire::operators::ClusterRequest;
 use wire::{Nanos, ParticipantId, ParticipantName, Rules, SessionId};
@@ -247,11 +247,32 @@ fn run_of_rules_8() -> Coverage {
     pair.coverage
 }
 
+/// A run in which every fourth command is older than the limit.
+fn run_with_old_orders(seed: u64) -> Coverage {
+    let mut random = SmallRng::seed_from_u64(seed);
+    let mut pair = world(WORLD, None).expect("engine and model agree");
+    let mut generator = Generator::under(Rules(1));
+    pair.venue.log.now = Nanos(3_600 * Nanos::SECOND.0);
+    let limit = OwnedCommand::extra(&SetMaxOrderAge { limit: Nanos::SECOND });
+    for command in [limit, RulesVersion { rules: exchange::RULES, reserved: [0; 4] }.into(), limit] {
+        pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
+    }
+    generator.go_on_under(exchange::RULES);
+    for at in 0..20_000 {
+        let age = Nanos::from_millis(if at % 4 == 0 { 1_010 } else { 990 });
+        let step = generator.draw(&mut pair, Draw::new(std::array::from_fn(|_| random.random())));
+        pair.apply_aged(&step, age).unwrap_or_else(|why| panic!("seed {seed}, command {at}: {why}"));
+    }
+    pair.compare().expect("engine and model agree");
+    pair.coverage
+}
+
 #[test]
 fn every_kind_of_command_gives_the_models_events_and_books() {
     let mut coverage = long_run(Under { from: 5_000, ..LATEST }, [20_261_226, 3]);
     coverage.merge(&run_with_customers(4 + other_seed()));
     coverage.merge(&run_of_rules_8());
+    coverage.merge(&run_with_old_orders(5 + other_seed()));
     assert_eq!(coverage.missing_commands(), [""; 0], "the generator and the model know all of `wire`");
     for what in [
         "volatility interruption",

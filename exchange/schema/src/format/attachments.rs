@@ -67,6 +67,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::KeepPhases).is_some() {
         f.write_str("; phases are kept")?;
     }
+    if attached.get(AttachmentKind::TooOld).is_some() {
+        f.write_str("; the request was too old")?;
+    }
     if attached.get(AttachmentKind::EndOfSlice).is_some() {
         f.write_str("; more cancellations follow")?;
     }

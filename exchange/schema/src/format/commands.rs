@@ -390,6 +390,9 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
         AnyCommand::Extra(ExtraCommand::NextSlice(body)) => {
             write!(f, "next slice of cancellations: after that of command {}", { body.after })
         }
+        AnyCommand::Extra(ExtraCommand::SetMaxOrderAge(body)) => {
+            write!(f, "set maximum order age: {} ms", { body.limit }.0 / wire::Nanos::MILLI.0)
+        }
         AnyCommand::Extra(ExtraCommand::MassQuote(body)) => super::quotes::command(f, body),
         AnyCommand::Extra(ExtraCommand::SetLedgerRights(body)) => write!(
             f,

@@ -207,6 +207,9 @@ pub struct Extensions {
     /// `cluster.local_events`: whether engines give their events to the gateways and loggers of their own
     /// process, and multicast them only on request.
     pub local_events: bool,
+    /// `timing.max_order_age`: how long an order may take from its arrival at a gateway until it is
+    /// sequenced.
+    pub max_order_age: Nanos,
     /// `operators.open`: whether anyone may give commands although the cluster once had operators.
     pub admits_everyone: bool,
     /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures

@@ -199,11 +199,15 @@ section! {
         grant: Duration = "50ms",
         /// The supervisors' minimum Raft election timeout.
         election: Duration = "500ms",
+        /// An order that waits longer than this for its place in the log is rejected: 10ms or more. By
+        /// default four times `failover`, plus 1s. The leading sequencer's value applies.
+        max_order_age: Option<Duration>,
     }
 }
 section! {
-    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. When `commands`, `engine`
-    /// or `uncommitted` is 90 % full, gateways reject new orders until that queue is below 70 %.
+    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. When `engine` is 90 %
+    /// full, gateways reject new orders until it is below 70 %. When `commands` is, they reject those of
+    /// participants above their share.
     Rings {
         /// Frames that a sequencer keeps for retransmission.
         sequenced: usize = 65_536,
@@ -374,7 +378,8 @@ section! {
         /// A session that sends more messages per second is logged out. It is at least `max_rate`, and 0 if
         /// `max_rate` is 0.
         hard_rate: u32 = 50_000,
-        /// Unanswered requests of one session. Above it, new orders are rejected. 0 is no limit.
+        /// Requests of one session whose answer is not yet written to its socket. Above it, all but cancels
+        /// are rejected. 0 is no limit.
         max_in_flight: u32 = 4_096,
         /// The most connections from one address, or one /64 network of IPv6. By default there is no limit.
         max_per_address: Option<usize>,

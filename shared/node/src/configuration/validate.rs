@@ -164,6 +164,7 @@ pub(super) fn configuration(
                 .collect(),
             compact_events: file.cluster.compact_events,
             local_events: file.cluster.local_events,
+            max_order_age: max_order_age(&source, &file.timing)?,
             scrub_rate: file.log.scrub_rate.0,
             #[cfg(feature = "exchange")]
             price_controls: market.price_controls,
@@ -386,6 +387,17 @@ fn timing(
         grant: timing.grant.0,
         election: timing.election.0,
     })
+}
+
+fn max_order_age(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Nanos, ConfigurationError> {
+    // By default, an order survives a change of leader even if several attempts are needed.
+    let default = Nanos(timing.failover.0.0.saturating_mul(4)).saturating_add(Nanos::SECOND);
+    let limit = timing.max_order_age.map_or(default, |given| given.0);
+    if limit < Nanos::from_millis(10) {
+        let reason = "max_order_age must be at least 10ms, because ages are measured in milliseconds";
+        return Err(source.error_in("timing", "max_order_age", reason));
+    }
+    Ok(limit)
 }
 
 fn ids(source: &SourceFile<'_>, ids: &raw::Ids) -> Result<Ids, ConfigurationError> {

@@ -739,3 +739,13 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
         assert!(error.contains(why), "{error}");
     }
 }
+
+#[test]
+fn the_maximum_age_of_an_order_follows_the_failover_timeout_unless_it_is_given() {
+    let limit =
+        |timing: &str| with(&format!("[timing]\n{timing}")).map(|cluster| cluster.extensions.max_order_age);
+    assert_eq!(limit(""), Ok(Nanos::from_millis(2_000)));
+    assert_eq!(limit("failover = \"1s\""), Ok(Nanos::from_millis(5_000)));
+    assert_eq!(limit("max_order_age = \"300ms\""), Ok(Nanos::from_millis(300)));
+    assert!(limit("max_order_age = \"1ms\"").unwrap_err().contains("max_order_age must be at least 10ms"));
+}

@@ -2,6 +2,7 @@
 
 use crate::attachment::{Attachment, AttachmentKind};
 use crate::auction::{Call, PriceControls};
+use crate::event::RejectReason;
 use crate::{InstrumentId, Money, Nanos, OrderId, Price, Qty, ReportSeq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -67,6 +68,19 @@ attachments! {
     /// Marks the last `Cancelled` event of a slice of a large mass cancel. Gateways respond with
     /// [`NextSlice`](crate::extra::NextSlice). The value is always 1. Since rules version 9.
     EndOfSlice(u8);
+    /// Marks the rejection of a new order or a replace that was older than the
+    /// [limit](crate::extra::SetMaxOrderAge) when it was sequenced. The value is always 1. Since rules
+    /// version 10.
+    TooOld(u8);
+}
+
+impl TooOld {
+    /// The reason in such a rejection. Programs of earlier releases can read no new reason, and know this one
+    /// as temporary: the request had no effect, and may be sent again.
+    pub const REASON: RejectReason = RejectReason::BookFull;
+    /// The explanation that clients get in every protocol.
+    pub const TEXT: &str =
+        "too old: it waited too long in the exchange and did not execute; you may send it again";
 }
 
 impl Attachment for PriceControls {

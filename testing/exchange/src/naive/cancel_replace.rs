@@ -11,6 +11,7 @@ use wire::event::{
     CancelReason, CancelRejected, MassCancelRejected, MassCancelled, OrderStatus, RejectReason, Replaced,
     ResponseTo,
 };
+use wire::stops::{StopLoss, Trail};
 use wire::{AccountId, ClOrdId, InstrumentId, OrderId, RefusalText, SessionId};
 
 /// Number and status of the order that a request names, as in the rejection; and its present ClOrdID under rules 2.
@@ -232,6 +233,14 @@ impl Model {
         self.check_risk_limits(&order, Some(old), false)?;
         if old.ladder == LadderKind::Book && !keeps {
             self.check_post_only(&order)?;
+        }
+        let is_riskier = ask.qty > old.ask.qty
+            || if ask.side == Side::Buy { ask.price > old.ask.price } else { ask.price < old.ask.price }
+            || (ask.stop, ask.tif, ask.expire) != (old.ask.stop, old.ask.tif, old.ask.expire)
+            || self.attached.get().value::<StopLoss>().is_some()
+            || self.attached.get().value::<Trail>().is_some();
+        if self.is_too_old && is_riskier {
+            return Err(RejectReason::BookFull);
         }
         Ok((order, keeps))
     }

@@ -93,6 +93,9 @@ pub struct Model {
     rules: u32,
     /// When the trading day began, under rules 2.
     day_began: u64,
+    /// Under rules 10: the limit on an order's age, and whether the present command is above it.
+    max_order_age: Option<u64>,
+    is_too_old: bool,
     /// The events of the present command.
     out: Vec<SentEvent>,
     /// The number of the last event.
@@ -212,6 +215,8 @@ impl Model {
             fault,
             rules: 0,
             day_began: 0,
+            max_order_age: None,
+            is_too_old: false,
             out: Vec::new(),
             last_event: 0,
             last_compact: 0,
@@ -296,6 +301,7 @@ impl Model {
         (self.seq, self.now, self.sender) =
             ({ header.sequence }.0, { header.timestamp }.0, (header.source, header.incarnation));
         (self.chain, self.fixed_centres) = (frame.position().chain, None);
+        self.is_too_old = self.max_order_age.is_some_and(|limit| header.age().0 > limit);
         self.attached.set(if self.rules >= 6 { frame.attachments() } else { Attachments::NONE });
         if let AnyCommand::Extra(ExtraCommand::ResetTime(_)) = command {
             self.reset_time();
@@ -371,6 +377,11 @@ impl Model {
                 return self.announce_nothing(c.act);
             }
             ExtraCommand::AuditNote(_) => Err(RejectReason::OutOfRange),
+            ExtraCommand::SetMaxOrderAge(c) if self.rules >= 10 => {
+                self.max_order_age = Some({ c.limit }.0);
+                Ok(())
+            }
+            ExtraCommand::SetMaxOrderAge(_) => Err(RejectReason::OutOfRange),
             ExtraCommand::VoidHold(c) => self.void_hold(c),
             other => self.execute_rules_7(other),
         };

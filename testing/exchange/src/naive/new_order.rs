@@ -265,6 +265,9 @@ impl Model {
             Found::Order(order) => return Err((RejectReason::DuplicateClOrdId, { order.order }.0)),
             Found::Ended(id) => return Err((RejectReason::DuplicateClOrdId, id)),
         }
+        if self.is_too_old {
+            return Err((RejectReason::BookFull, 0));
+        }
         let condition = condition.map_err(|reason| (reason, 0))?;
         if !self.instruments.contains_key(&asked.instrument.0) {
             return Err((RejectReason::UnknownInstrument, 0));

@@ -83,6 +83,12 @@ impl Pair {
         self.apply_command(Frame::read(&bytes).expect("just stamped"), owned)
     }
 
+    /// Like [`Pair::apply`], for a request that arrived at its gateway `age` ago.
+    pub fn apply_aged(&mut self, step: &Step, age: wire::Nanos) -> Result<(), String> {
+        let bytes = step.command.stamp_aged(&mut self.venue.log, step.source, step.incarnation, age);
+        self.apply_command(Frame::read(&bytes).expect("just stamped"), &step.command)
+    }
+
     /// Like [`Pair::apply`] for each step, but lets the commands share frames where a gateway would. Returns how
     /// many frames they took.
     pub fn apply_shared(&mut self, steps: &[Step]) -> Result<usize, String> {

@@ -106,12 +106,29 @@ impl OwnedCommand {
 
     /// The sequenced frame.
     pub fn stamp(&self, log: &mut Log, source: NodeId, incarnation: Incarnation) -> Vec<u8> {
+        log.stamp_frame(self.unsequenced(source, incarnation))
+    }
+
+    /// The sequenced frame of a request that arrived at its gateway `age` ago.
+    pub fn stamp_aged(
+        &self,
+        log: &mut Log,
+        source: NodeId,
+        incarnation: Incarnation,
+        age: wire::Nanos,
+    ) -> Vec<u8> {
+        let mut bytes = self.unsequenced(source, incarnation);
+        wire::arrival::write(&mut bytes, |_| log.now.since(age));
+        log.stamp_frame(bytes)
+    }
+
+    fn unsequenced(&self, source: NodeId, incarnation: Incarnation) -> Vec<u8> {
         let (encoded, mut bytes) = (self.encoded(), [0; MAX_FRAME_LEN]);
         let length =
             frame::write_any(&mut bytes, Log::origin(source, incarnation), encoded.kind(), encoded.body());
         let mut bytes = bytes[..length].to_vec();
         frame::attach(&mut bytes, encoded.attached());
-        log.stamp_frame(bytes)
+        bytes
     }
 
     /// The session or key whose request this is, if an agent could send it.

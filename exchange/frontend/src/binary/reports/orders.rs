@@ -8,6 +8,7 @@ use sbe::Text;
 use sbe::accounts::{AccountReport, Balance, Position};
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
 use sbe::quotes::{ProtectionNotice, QuoteReport, RejectedQuote};
+use wire::attachment::TooOld;
 use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
 use wire::holdings::{CashHolding, NextHolding, ShareHolding};
 use wire::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
@@ -293,6 +294,7 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         Some(EventExtension::Order(state)) => report.status = Some(state.status),
         Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
         Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
+        _ if event.attachments().value::<TooOld>().is_some() => report.text = TooOld::TEXT.as_bytes().into(),
         _ => {}
     }
     Some(report)

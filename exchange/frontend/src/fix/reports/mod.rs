@@ -21,6 +21,7 @@ use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use wire::attachment::TooOld;
 use wire::attachment::{Amount, ShortSale};
 use wire::command::{OperatorAction, OrderType, PostOnly, Side, Terms};
 use wire::event::{
@@ -389,6 +390,10 @@ impl Report<'_> {
             _ => None,
         };
         let explain = |f: &mut Fields<'_>| {
+            if self.is_too_old() {
+                f.u64(tags::ORD_REJ_REASON, codes::STALE_ORDER);
+                return f.str(tags::TEXT, TooOld::TEXT);
+            }
             f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
             let text = match &by_gateway {
                 Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
@@ -546,6 +551,10 @@ impl Report<'_> {
         f.text(tags::TEXT, format_args!("{}: {}", act.by, act.why));
     }
 
+    fn is_too_old(&self) -> bool {
+        self.attached.value::<TooOld>().is_some()
+    }
+
     fn cancel_rejected(&self, f: &mut Fields<'_>, rejected: &CancelRejected) {
         order_id(f, rejected.order);
         f.bytes(tags::CL_ORD_ID, self.attached.string_of(rejected.request).as_bytes());
@@ -556,6 +565,7 @@ impl Report<'_> {
         f.u64(tags::CXL_REJ_REASON, self.dialect.cxl_rej_reason(rejected.reason));
         match self.extension {
             Some(EventExtension::Text(text)) => f.bytes(tags::TEXT, text.as_bytes()),
+            _ if self.is_too_old() => f.str(tags::TEXT, TooOld::TEXT),
             _ => f.str(tags::TEXT, codes::reject_text(rejected.reason)),
         }
     }

@@ -95,6 +95,10 @@ impl TestSession {
 
     /// Returns the report for an event. `is_last` marks the event as its command's last report.
     fn report_marked<B: EventBody>(&mut self, body: &B, is_last: bool) -> String {
+        self.report_with(body, is_last, Attachments::NONE)
+    }
+
+    fn report_with<B: EventBody>(&mut self, body: &B, is_last: bool, attached: Attachments<'_>) -> String {
         let address = EventMetadata {
             outbound: Outbound(77),
             cause: Position { epoch: Epoch(1), seq: Seq(9), chain: Chain(1) },
@@ -104,6 +108,7 @@ impl TestSession {
         };
         let mut buffer = [0; MAX_FRAME_LEN];
         let length = write(&mut buffer, address, body);
+        let length = attached.append_to(&mut buffer, length);
         if is_last {
             mark_last_report(&mut buffer[..length]);
         }
@@ -403,6 +408,30 @@ fn the_refusal_of_a_duplicate_order_has_the_state_of_the_live_one() {
         let report = session.report(&Extended { body, extension: state(OrderStatus::PartiallyFilled, 6) });
         assert!(report.contains("|37=5|11=mine|") && report.contains("|150=8|39=1|"), "{report}");
         assert!(report.contains("|38=10|151=6|14=4|") && report.contains("|103=6|"), "{report}");
+    }
+}
+
+#[test]
+fn the_rejection_of_an_old_order_or_replace_says_that_it_did_not_execute() {
+    let (reason, mark) = (TooOld::REASON, AttachmentBuffer::of(&TooOld(1)));
+    let order = order(plain().terms, OrderStatus::Rejected);
+    let rejected = Rejected { order, original: OrderId(0), reason, reserved: [0; 7] };
+    let not_replaced = CancelRejected {
+        order: OrderId(5),
+        instrument: FUND,
+        status: OrderStatus::New,
+        response_to: ResponseTo::Replace,
+        reason,
+        reserved: 0,
+        request: name("r"),
+        orig_cl_ord_id: name("mine"),
+    };
+    for version in Version::ALL {
+        let mut session = TestSession::new(version);
+        let report = session.report_with(&rejected, false, mark.get());
+        assert!(report.contains("|103=8|58=too old: ") && report.contains("did not execute"), "{report}");
+        let report = session.report_with(&not_replaced, false, mark.get());
+        assert!(report.contains("|39=0|") && report.contains("|102=2|58=too old: "), "{report}");
     }
 }
 

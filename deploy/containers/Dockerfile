@@ -15,11 +15,14 @@ RUN if [ -e Cargo.toml ]; then \
     else \
         install -D bin/lockstep /out/bin/lockstep; \
     fi \
+    && for role in sequencer engine logger gateway supervisor publisher reporter relay web; do \
+        ln -s lockstep /out/bin/lockstep-$role || exit; \
+    done \
     && install -d /out/data
 
 # The C library and root certificates, and no shell.
 FROM gcr.io/distroless/cc-debian12:nonroot
-COPY --from=build /out/bin/lockstep /usr/bin/lockstep
+COPY --from=build /out/bin/ /usr/bin/
 # A new volume takes the owner of this directory.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/lockstep
 USER 65532:65532

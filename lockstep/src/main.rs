@@ -6,6 +6,7 @@
 mod application;
 mod commands;
 mod help;
+mod role_command;
 
 use application::TheExchange;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -146,6 +147,10 @@ enum Command {
 
 fn main() -> ExitCode {
     node::logs::to_stderr();
+    if let Some(role) = role_command::role_of(node::args::program_name()) {
+        let started = node::start(&node::NodeArgs::parse(), role);
+        return node::exit(started.and_then(|started| host::run_role(&TheExchange, &started)));
+    }
     let mut matches = help::describe(with_environment(Arguments::command())).get_matches();
     let arguments = Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit());
     run(arguments.command)

@@ -58,7 +58,7 @@ import_base_images() {
     import_image "${bases[1]}" "${libraries[@]}"
     install -D "$LOCKSTEP_BINARIES/lockstep" "$work/root/built"
     printf '#!/bin/sh\ninstall -D /built target/dist/lockstep\n' | install -D /dev/stdin "$work/root/usr/bin/cargo"
-    import_image "${bases[0]}" /bin/sh /usr/bin/{install,rm,strip}
+    import_image "${bases[0]}" /bin/sh /usr/bin/{install,ln,rm,strip}
 }
 
 # build_image DIRECTORY: runs the guide's command in a checkout or an unpacked tarball.

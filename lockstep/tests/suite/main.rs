@@ -6,4 +6,5 @@ mod alerts;
 mod log;
 mod orderly_market;
 mod replay;
+mod role_commands;
 mod statement;

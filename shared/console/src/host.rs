@@ -111,7 +111,7 @@ pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyho
 }
 
 /// Runs a node with threads of its own until it is asked to stop.
-fn run_role(application: &'static dyn Application, started: &Started) -> anyhow::Result<()> {
+pub fn run_role(application: &'static dyn Application, started: &Started) -> anyhow::Result<()> {
     if started.node.role == Role::Engine {
         return application.run_engine(started);
     }

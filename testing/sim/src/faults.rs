@@ -113,7 +113,7 @@ pub struct PlannedFault {
 /// The faults of a plan, in the order of their times.
 #[must_use]
 pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
-    if plan.has_network_faults || plan.recovery.is_some() {
+    if plan.has_network_faults || plan.has_greedy_member || plan.recovery.is_some() {
         return plan.extra_faults.clone();
     }
     let nodes = &plan.configuration.nodes;

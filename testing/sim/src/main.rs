@@ -6,7 +6,7 @@
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
 use sim::trace::{
-    Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_RECOVERIES,
+    Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_OVERLOADS, OF_RECOVERIES,
 };
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
@@ -53,6 +53,9 @@ struct Arguments {
     /// Instead of exceeding their rates, those in FIX flood the gateways with orders and cancels.
     #[arg(long, requires = "makers")]
     floods: bool,
+    /// A greedy member sends more than the log can take. A polite member and the operator must still be served.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals", "makers", "recovery"])]
+    overload: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -85,6 +88,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         _ if arguments.makers => Plan::with_makers(seed),
         _ if arguments.recovery => Plan::with_recovery(seed),
         _ if arguments.removals => Plan::with_removals(seed),
+        _ if arguments.overload => Plan::with_greedy_member(seed),
         _ => Plan::of(seed),
     };
     run_plan(plan, arguments.trace)
@@ -189,6 +193,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --recovery"
     } else if arguments.removals {
         " --removals"
+    } else if arguments.overload {
+        " --overload"
     } else {
         ""
     };
@@ -226,6 +232,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
     let expected = match (arguments.network_faults, arguments.makers) {
         (true, _) => OF_NETWORK_FAULTS,
         _ if arguments.floods => OF_FLOODS,
+        _ if arguments.overload => OF_OVERLOADS,
         _ if arguments.recovery => OF_RECOVERIES,
         (_, true) => OF_MAKERS,
         _ => INTERESTING,

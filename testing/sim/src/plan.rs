@@ -82,6 +82,8 @@ pub struct Plan {
     pub has_makers: bool,
     /// Those in FIX send bursts of orders and cancels, which gateways take for a flood.
     pub has_floods: bool,
+    /// The first client sends more than the log can take, and the second has one request at a time.
+    pub has_greedy_member: bool,
     /// The operator's instructions about nodes remove two loggers and return them, again and again.
     pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
@@ -272,6 +274,7 @@ impl Plan {
             recovery: None,
             has_makers: false,
             has_floods: false,
+            has_greedy_member: false,
             removes_loggers: false,
             random: random.fork(),
             snapshot_random,

@@ -88,7 +88,7 @@ fn simulate<W: Workload>(simulation: &mut Simulation<W>) -> Verdict {
     W::prepare(simulation)?;
     simulation.advance_to(simulation.plan.fault_period.saturating_add(Nanos::from_millis(100)))?;
     simulation.repair_all();
-    if simulation.plan.has_network_faults {
+    if simulation.plan.has_network_faults || simulation.plan.has_greedy_member {
         simulation.clients.stop_requests();
     }
     let until = simulation.now().saturating_add(CONVERGENCE_LIMIT);

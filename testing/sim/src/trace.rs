@@ -137,6 +137,10 @@ pub const OF_FLOODS: &[(&str, &str)] = &[
     ("maker had an order cancelled between two rejections", ""),
 ];
 
+/// Events that must happen in a campaign with a greedy member.
+pub const OF_OVERLOADS: &[(&str, &str)] =
+    &[("greedy member's request rejected", ""), ("polite member's request answered", "")];
+
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("voter removed", ""),
@@ -220,6 +224,7 @@ pub fn count(what: &'static str) {
             .chain(OF_RECOVERIES)
             .chain(OF_MAKERS)
             .chain(OF_FLOODS)
+            .chain(OF_OVERLOADS)
             .chain(ON_REQUEST)
             .any(|(name, _)| *name == what),
         "{what} is not in the list"

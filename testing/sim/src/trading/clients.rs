@@ -15,6 +15,7 @@ use wire::{ClOrdId, Nanos, SessionId};
 pub(crate) mod binary;
 pub(crate) mod makers;
 mod messages;
+pub(crate) mod overload;
 mod requests;
 mod workload;
 
@@ -22,7 +23,7 @@ use binary::BinaryClient;
 use makers::Maker;
 use messages::ClientMessage;
 
-/// The most requests of a client that wait for an answer.
+/// The most requests of an ordinary client that wait for an answer.
 const MAX_IN_FLIGHT: usize = 24;
 /// A client without an answer for so long logs out and on again, in case the connection is dead.
 const ANSWER_TIMEOUT: Nanos = Nanos::from_millis(1_500);
@@ -116,6 +117,8 @@ struct Client {
     connect_at: Nanos,
     next_request_at: Nanos,
     think_time: Nanos,
+    /// The most requests that may wait for an answer.
+    max_in_flight: usize,
     requests_left: u32,
     /// New orders that will make engines panic. The first one is sent when `requests_left` falls below
     /// `poison_below`.
@@ -168,6 +171,7 @@ impl Clients {
                 connect_at: Nanos::from_millis(20),
                 next_request_at: Nanos(0),
                 think_time: plan.think_time,
+                max_in_flight: MAX_IN_FLIGHT,
                 requests_left: plan.requests,
                 poison: if n == 0 { plan.poison } else { 0 },
                 poison_below: plan.requests / 3 * 2,
@@ -181,7 +185,10 @@ impl Clients {
                 reports: 0,
             }
         };
-        let clients = (0..plan.clients).map(|n| client(n, random.fork())).collect();
+        let mut clients: Vec<_> = (0..plan.clients).map(|n| client(n, random.fork())).collect();
+        if plan.has_greedy_member {
+            overload::assign_manners(&mut clients);
+        }
         let makers = makers::NUMBERS.into_iter().filter(|_| plan.has_makers);
         let has_binary = plan.configuration.sessions.iter().any(|session| session.comp_id == binary::COMP_ID);
         Self {
@@ -241,7 +248,8 @@ impl Client {
         let Some(_) = self.connection else { return self.connect_at };
         let fix = self.fix.next_deadline().map(|at| Nanos(at.0.saturating_sub(START.0)));
         let again = self.pending.values().filter_map(|request| request.again).min();
-        let busy = self.requests_left > 0 && self.pending.len() < MAX_IN_FLIGHT && self.fix.is_logged_on();
+        let busy =
+            self.requests_left > 0 && self.pending.len() < self.max_in_flight && self.fix.is_logged_on();
         let next = busy.then_some(self.next_request_at);
         let timeout = self.pending.values().map(|request| request.at.saturating_add(ANSWER_TIMEOUT)).min();
         let own = [fix, again, next, timeout].into_iter().flatten().min();
@@ -311,7 +319,8 @@ impl Client {
             let queries = self.pending[&name].msg_type == "D" && name.ends_with(['1', '4', '7']);
             if queries { self.send_status_request(now, &name) } else { self.send_request(now, &name) }
         }
-        while self.requests_left > 0 && now >= self.next_request_at && self.pending.len() < MAX_IN_FLIGHT {
+        while self.requests_left > 0 && now >= self.next_request_at && self.pending.len() < self.max_in_flight
+        {
             self.requests_left -= 1;
             let earliest = self.next_request_at.0.max(now.0.saturating_sub(self.think_time.0 * 4));
             self.next_request_at = Nanos(earliest + self.random.tailed(self.think_time).min(MAX_PAUSE).0);

@@ -1,6 +1,6 @@
 //! The plans of the exchange, and its market.
 
-use super::clients::{binary, makers};
+use super::clients::{binary, makers, overload};
 use crate::faults::{InjectedFault, PlannedFault};
 use crate::plan::{Plan, Subject, configuration_text};
 use crate::random::Random;
@@ -13,6 +13,9 @@ use wire::Nanos;
 
 /// Seeds the cluster and the faults of a plan with market makers.
 const MAKER_SEED: u64 = 0x6D61_6B65_7273_0000;
+
+/// Seeds the cluster and the fault of a plan with a greedy member.
+const OVERLOAD_SEED: u64 = 0x6772_6565_6479_0000;
 
 const EXCHANGE: Subject = Subject { schema: &exchange_schema::ExchangeSchema, sections: market_text };
 
@@ -82,6 +85,36 @@ close = "08:01:00"
         // The short rings leave cancels little room to wait for a record. With the long one, only the flood causes rejections.
         plan.configuration.rings.commands = [64, 128, 1_024][seed as usize / 3 % 3];
         plan
+    }
+
+    /// A greedy and a polite member at one gateway, with disks too slow for the greedy one. Once their progress has been
+    /// checked, the leading sequencer or the hot engine crashes under that load.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_greedy_member(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ OVERLOAD_SEED);
+        let text = configuration_text(EXCHANGE, 3, 1, 1, 2, Durability::Synced, &mut random);
+        let mut plan = Self::with_text(EXCHANGE, seed, |_| text);
+        // The log takes at most 64 commands for each sync of 40 ms, which is 1,600 a second.
+        plan.disks.sync = Nanos::from_millis(40);
+        (plan.configuration.rings.uncommitted, plan.configuration.rings.commands) = (64, 1_024);
+        // The slow disks must cause no failover, and lost messages no delay beyond the checked limits.
+        plan.configuration.timing.failover = Nanos::from_millis(200);
+        (plan.raft.loss, plan.quality.loss) = (0, plan.quality.loss.min(5));
+        let fault = *random.pick(&[InjectedFault::CrashLeader, InjectedFault::CrashHotEngine]);
+        let crash = PlannedFault { at: overload::CHECKED_UNTIL, lasts: Nanos::from_millis(100), fault };
+        Self {
+            clients: 2,
+            // They trade until the fault is over.
+            requests: u32::MAX,
+            think_time: Nanos::from_millis(10),
+            fault_period: crash.at.saturating_add(Nanos::from_millis(400)),
+            extra_faults: vec![crash],
+            has_greedy_member: true,
+            ..plan
+        }
     }
 
     fn with_maker_rates(seed: u64, rates: &[u32]) -> Self {

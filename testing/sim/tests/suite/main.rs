@@ -17,6 +17,7 @@ mod large_commands;
 mod local_events;
 mod makers;
 mod new_log;
+mod overload;
 mod placement;
 #[cfg(lockstep_planted)]
 mod planted;

@@ -45,6 +45,9 @@ impl Workload for Clients {
     }
 
     fn prepare(simulation: &mut Simulation) -> Verdict {
+        if simulation.plan.has_greedy_member {
+            return overload::check_progress(simulation);
+        }
         if binary::acts_for_key(&simulation.plan) { simulation.create_api_key() } else { Ok(()) }
     }
 

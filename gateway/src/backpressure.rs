@@ -1,14 +1,15 @@
-//! Decides when the gateway sheds new orders because the cluster is falling behind. This module does no I/O.
+//! Decides when the gateway sheds everyone's new orders because the cluster is falling behind. This module does no I/O.
 //!
-//! The gateway sheds when there is no leader, when too many frames are uncommitted, or when the hot engine or
-//! its successor has a large backlog. High and low watermarks keep the decision from flapping.
+//! The gateway sheds when there is no leader, or when the ring of the hot engine or its successor is nearly full.
+//! Lesser overloads are [shared among the members](frontend::FairWindow). High and low watermarks keep the
+//! decision from flapping.
 //!
 //! An engine's backlog is not read from its queue. It is the distance from the engine's last executed
 //! position to the commit index, which includes frames that are still in the network, and keeps growing if
 //! the engine is frozen and reports nothing.
 
 use cluster::status::Overload;
-use cluster::{HotEngine, LeaderHeartbeat, NodeHeartbeat};
+use cluster::{HotEngine, NodeHeartbeat};
 use frontend::WatermarkGauge;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq};
@@ -18,7 +19,8 @@ use wire::{Nanos, NodeId, Seq};
 pub struct BackpressureLimits {
     /// The maximum backlog of committed frames for an engine: the capacity of its input ring.
     pub engine_backlog: usize,
-    /// The number of uncommitted frames at which the sequencer pauses.
+    /// The number of uncommitted frames at which the sequencer pauses. During a flood of client input, it also
+    /// limits the unanswered requests.
     pub uncommitted: usize,
     /// The cluster counts as leaderless after this long without a leader heartbeat. Must exceed the duration
     /// of a failover.
@@ -28,6 +30,8 @@ pub struct BackpressureLimits {
     /// The longest time for which orders are shed to let a lagging successor engine catch up. After that, its
     /// backlog is ignored until it has caught up.
     pub successor_patience: Nanos,
+    /// See [`frontend::Progress::patience`].
+    pub answer_patience: Nanos,
 }
 
 /// The successor engine counts as caught up once its backlog is below this percentage of its ring.
@@ -52,7 +56,6 @@ pub(crate) struct Backpressure {
     /// When `overload` was last called. The gateway calls it every cycle, so a long gap means that the
     /// gateway itself was stalled.
     checked_at: Option<Nanos>,
-    uncommitted: WatermarkGauge,
     /// The hot engine and its successor.
     hot: Option<HotEngine>,
     engines: BTreeMap<NodeId, EngineReport>,
@@ -68,7 +71,6 @@ impl Backpressure {
         Self {
             heartbeat_at: None,
             checked_at: None,
-            uncommitted: WatermarkGauge::new(limits.uncommitted as u64),
             hot: None,
             engines: BTreeMap::new(),
             engine: WatermarkGauge::new(limits.engine_backlog as u64),
@@ -78,10 +80,9 @@ impl Backpressure {
         }
     }
 
-    /// Records that the leader is alive, and how many of its frames are uncommitted.
-    pub(crate) fn handle_leader_heartbeat(&mut self, now: Nanos, heartbeat: &LeaderHeartbeat) {
+    /// Records that the leader is alive.
+    pub(crate) fn handle_leader_heartbeat(&mut self, now: Nanos) {
         self.heartbeat_at = Some(now);
-        self.uncommitted.update(heartbeat.last.seq.0.saturating_sub(heartbeat.committed.seq.0));
     }
 
     /// Records which engine is hot and which is its successor. Both the supervisors and an engine that has
@@ -126,6 +127,11 @@ impl Backpressure {
         self.engines.insert(engine, EngineReport { at, executed, waiting });
     }
 
+    /// The last position that the hot engine is known to have executed.
+    pub(crate) fn executed(&self) -> Option<Seq> {
+        Some(self.engines.get(&self.hot?.engine)?.executed)
+    }
+
     /// The reason to shed new orders now, if any.
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
@@ -147,8 +153,6 @@ impl Backpressure {
         self.checked_at = Some(now);
         if self.heartbeat_at.is_some_and(|at| now.since(at) >= leader_timeout) {
             Some(Overload::Leaderless)
-        } else if self.uncommitted.is_high() {
-            Some(Overload::Loggers)
         } else if engine_lags {
             Some(Overload::Engine)
         } else if successor_lags && is_waited_for {
@@ -186,23 +190,11 @@ mod tests {
         leader_timeout: Nanos(500),
         report_validity: Nanos(50),
         successor_patience: Nanos(1_000),
+        answer_patience: Nanos(1_000),
     };
 
     fn at(seq: u64) -> Position {
         Position { seq: Seq(seq), ..Position::GENESIS }
-    }
-
-    fn leading(uncommitted: u64) -> LeaderHeartbeat {
-        LeaderHeartbeat {
-            epoch: Epoch(1),
-            nonce: 1,
-            parent: Position::GENESIS,
-            last: at(1_000 + uncommitted),
-            committed: at(1_000),
-            start_held: true,
-            open: true,
-            operator_commands: 0,
-        }
     }
 
     fn hot(term: u32, engine: NodeId, successor: Option<NodeId>, scribe: Option<NodeId>) -> HotEngine {
@@ -225,7 +217,7 @@ mod tests {
     /// A cluster without load at time 0, with a thousand committed frames.
     fn without_load() -> Backpressure {
         let mut backpressure = Backpressure::new(LIMITS);
-        backpressure.handle_leader_heartbeat(Nanos(0), &leading(0));
+        backpressure.handle_leader_heartbeat(Nanos(0));
         backpressure.handle_hot(hot(1, HOT, Some(SUCCESSOR), Some(SUCCESSOR)));
         for engine in [HOT, SUCCESSOR] {
             backpressure.handle_engine_heartbeat(Nanos(0), engine, &present(1_000, true), Seq(1_000));
@@ -262,7 +254,7 @@ mod tests {
         let mut backpressure = without_load();
         let mut overload = |now, behind: u64| {
             let committed = Seq(5_000);
-            backpressure.handle_leader_heartbeat(Nanos(now), &leading(0));
+            backpressure.handle_leader_heartbeat(Nanos(now));
             backpressure.handle_engine_heartbeat(Nanos(now), HOT, &present(5_000, true), committed);
             // Report the successor as not ready, so that its position is allowed to move backwards.
             backpressure.handle_engine_heartbeat(
@@ -296,21 +288,21 @@ mod tests {
     }
 
     #[test]
-    fn many_uncommitted_frames_and_a_silent_leader_are_different_overloads() {
+    fn a_silent_leader_is_an_overload_until_its_next_heartbeat() {
         let mut backpressure = without_load();
-        backpressure.handle_leader_heartbeat(Nanos(10), &leading(9));
+        backpressure.handle_leader_heartbeat(Nanos(10));
         for now in [10, 200, 509] {
-            assert_eq!(backpressure.overload(Nanos(now), Seq(1_000)), Some(Overload::Loggers));
+            assert_eq!(backpressure.overload(Nanos(now), Seq(1_000)), None);
         }
         assert_eq!(backpressure.overload(Nanos(510), Seq(1_000)), Some(Overload::Leaderless));
-        backpressure.handle_leader_heartbeat(Nanos(511), &leading(6));
+        backpressure.handle_leader_heartbeat(Nanos(511));
         assert_eq!(backpressure.overload(Nanos(511), Seq(1_000)), None);
     }
 
     #[test]
     fn a_gateway_that_stood_still_does_not_take_the_leader_for_silent() {
         let mut backpressure = without_load();
-        backpressure.handle_leader_heartbeat(Nanos(10), &leading(0));
+        backpressure.handle_leader_heartbeat(Nanos(10));
         assert_eq!(backpressure.overload(Nanos(10), Seq(1_000)), None);
         assert_eq!(backpressure.overload(Nanos(5_000), Seq(1_000)), None, "it has only just woken");
         assert_eq!(backpressure.overload(Nanos(5_300), Seq(1_000)), None);
@@ -319,7 +311,7 @@ mod tests {
 
     #[derive(Clone, Copy, Debug)]
     enum Report {
-        Leading(u64),
+        Leading,
         Hot(HotEngine),
         Present(NodeId, u64, bool),
         Event(NodeId, u64),
@@ -340,7 +332,7 @@ mod tests {
         // Frames behind the last committed one.
         let behind = || prop_oneof![0u64..120, 60u64..100, 0u64..12];
         let report = prop_oneof![
-            3 => (0u64..12).prop_map(Report::Leading),
+            3 => Just(Report::Leading),
             1 => (1u32..4, engine(), named(), named()).prop_map(|(t, e, s, w)| Report::Hot(hot(t, e, s, w))),
             4 => (engine(), behind(), prop::bool::weighted(0.8)).prop_map(|(e, b, ready)| Report::Present(e, b, ready)),
             4 => (engine(), behind()).prop_map(|(e, b)| Report::Event(e, b)),
@@ -430,24 +422,15 @@ mod tests {
         }
 
         fn overload(&self) -> Option<Overload> {
-            let leading = |step: &Step| match step.report {
-                Report::Leading(uncommitted) => Some((step.now, uncommitted)),
-                _ => None,
-            };
-            let uncommitted =
-                |model: &Model<'_>| model.0.iter().rev().find_map(leading).map_or(0, |(_, level)| level);
             let now = self.now().now;
             let mut heartbeat_at = None;
             for (nth, step) in self.0.iter().enumerate() {
                 let stood_still = nth > 0 && step.now - self.0[nth - 1].now >= LIMITS.leader_timeout.0;
                 heartbeat_at = heartbeat_at.filter(|_| !stood_still).or(heartbeat_at.map(|_| step.now));
-                heartbeat_at = leading(step).map(|(at, _)| at).or(heartbeat_at);
+                heartbeat_at = matches!(step.report, Report::Leading).then_some(step.now).or(heartbeat_at);
             }
             if heartbeat_at.is_some_and(|at| now - at >= LIMITS.leader_timeout.0) {
                 return Some(Overload::Leaderless);
-            }
-            if self.is_high(uncommitted, 10) {
-                return Some(Overload::Loggers);
             }
             if self.is_high(|model| model.waiting(model.hot().map(|hot| hot.engine)), 100) {
                 return Some(Overload::Engine);
@@ -468,7 +451,7 @@ mod tests {
                 let Step { now, committed, report } = steps[nth];
                 let (now, committed) = (Nanos(now), Seq(committed));
                 match report {
-                    Report::Leading(uncommitted) => backpressure.handle_leader_heartbeat(now, &leading(uncommitted)),
+                    Report::Leading => backpressure.handle_leader_heartbeat(now),
                     Report::Hot(hot) => backpressure.handle_hot(hot),
                     Report::Present(engine, executed, ready) => {
                         backpressure.handle_engine_heartbeat(now, engine, &present(executed, ready), committed);

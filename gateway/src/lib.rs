@@ -9,6 +9,7 @@
 //! | `service`, `duplicate_process` | the process: sockets, startup and shutdown |
 //! | `node` | drives the frontend and the link |
 //! | `link`, `commit` | sends commands, receives events, and holds them until they commit |
+//! | `log_clock` | converts a request's arrival to the log's time |
 //! | `report_loggers` | chooses the loggers that may supply missed reports |
 //! | `backpressure`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
 //!
@@ -29,18 +30,18 @@
 //!   engine delivers them first. The duplicate is dropped on its header alone. In contrast, the loggers'
 //!   event journals and the indexes of used ids store events permanently, so they prefer the hot engine's
 //!   copy (`logger/src/event_sources.rs`, `exchange/frontend/src/exchange/confirmation.rs`).
-//! - Gateways shed orders based on the distance from an engine's last executed position to the commit index.
-//!   This measures the backlog even if the engine is frozen.
+//! - Gateways judge overload by the age of their oldest unanswered request ([`FairWindow`]). A count cannot tell
+//!   a burst that drains in milliseconds from a queue of seconds.
 
 #![forbid(unsafe_code)]
 
 mod backpressure;
 mod commit;
 mod duplicate_process;
-mod flood;
 mod halt;
 mod latency;
 mod link;
+mod log_clock;
 mod node;
 mod report_loggers;
 mod service;

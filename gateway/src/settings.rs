@@ -52,6 +52,8 @@ pub struct GatewaySettings {
 
 /// The longest time for which orders are shed to let a lagging successor engine catch up.
 const SUCCESSOR_PATIENCE: Nanos = Nanos::SECOND;
+/// How long a gateway waits for any answer before it rejects orders, unless a failover may take longer.
+const MIN_ANSWER_PATIENCE: Nanos = Nanos::SECOND;
 
 impl GatewaySettings {
     /// Derives the settings for `node` from the cluster's configuration.
@@ -97,6 +99,8 @@ impl GatewaySettings {
                 leader_timeout: Nanos(2 * configuration.timing.failover.0),
                 report_validity: Nanos(2 * configuration.timing.present().0),
                 successor_patience: SUCCESSOR_PATIENCE,
+                answer_patience: MIN_ANSWER_PATIENCE
+                    .max(Nanos(2 * configuration.timing.failover.max(configuration.timing.takeover).0)),
             },
         }
     }

@@ -563,6 +563,11 @@ impl<O: Outbox> Session<O> {
         Output::Transmit(&self.transmitted.0)
     }
 
+    /// Returns the bytes that wait to be sent, without processing any input. The current message stays current.
+    pub fn poll_transmit(&mut self) -> Option<Output<'_>> {
+        if self.core.out.is_empty() { None } else { Some(self.transmit()) }
+    }
+
     /// Processes buffered input and returns the next thing for the caller to do, or `None` if there is
     /// nothing. Each call invalidates the previous output, which borrows from the session.
     pub fn poll_output(&mut self) -> Option<Output<'_>> {

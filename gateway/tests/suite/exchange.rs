@@ -102,6 +102,7 @@ pub(crate) const BACKPRESSURE: BackpressureLimits = BackpressureLimits {
     leader_timeout: Nanos(500_000_000),
     report_validity: Nanos(2 * PRESENT.0),
     successor_patience: Nanos::SECOND,
+    answer_patience: Nanos::SECOND,
 };
 
 /// The settings of a gateway's process.
@@ -378,7 +379,14 @@ impl Core {
         intake.stamp_command(now, body, &mut |frame| keep(frame, frames, frame_stream));
     }
 
-    /// The same for an operator's command of rules 6.
+    /// Sequences the limit on the age of orders, as a leader does from its configuration.
+    pub(crate) fn set_max_order_age(&mut self, now: Nanos, limit: Nanos) {
+        let Self { intake, frames, frame_stream, .. } = self;
+        let command = app::OwnCommand::of_extra(&wire::extra::SetMaxOrderAge { limit });
+        intake.stamp_encoded(now, &command, &mut |frame| keep(frame, frames, frame_stream));
+    }
+
+    /// Sequences an operator's command of rules 6 or later.
     pub(crate) fn submit_extra<B: wire::ExtraCommandBody>(&mut self, now: Nanos, body: &B) {
         self.stamp_operator_command(now, cluster::AdminCommand::of_extra(body));
     }

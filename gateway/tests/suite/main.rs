@@ -37,6 +37,7 @@ mod refusals;
 mod rulebook;
 mod session_days;
 mod sessions;
+mod shares;
 mod slow_readers;
 mod started_twice;
 #[path = "../../../exchange/fix/tests/suite/support/stock.rs"]

@@ -193,22 +193,27 @@ fn a_successor_that_stays_behind_stops_new_orders_for_a_second_only() {
 }
 
 #[test]
-fn new_orders_are_refused_for_slow_loggers_before_the_sequencer_has_to_stop() {
-    let mut harness = with_limits(BackpressureLimits { uncommitted: 100, ..BACKPRESSURE });
-    harness.core.loggers_write = false;
-    send_orders(&mut harness, 0, 0, 89);
-    harness.run_steps(100);
-    assert_eq!(harness.gateway(0).admission().overload(), None);
-    send_orders(&mut harness, 0, 89, 1);
-    harness.run_steps(100);
-    expect_refusal_but_cancels_pass(
-        &mut harness,
-        "the exchange is too busy for new orders: its log is behind; cancels still work, try again later",
-    );
-    harness.core.loggers_write = true;
-    harness.settle();
-    harness.expect_message(1, "150=4|11=c|41=rests");
-    assert_eq!(harness.take_messages(0).len(), 90, "what was taken is done");
+fn after_a_second_without_any_answer_orders_and_replaces_are_rejected_and_cancels_are_queued() {
+    for (loggers_write, culprit) in [(false, "log"), (true, "engine")] {
+        let mut harness = with_limits(BACKPRESSURE);
+        (harness.core.loggers_write, harness.core.engine_runs) = (loggers_write, !loggers_write);
+        send_orders(&mut harness, 0, 0, 1);
+        harness.run_steps(4_500);
+        send_orders(&mut harness, 0, 1, 1);
+        harness.run_steps(600);
+        harness.send(1, "G", "11=r|41=rests|55=ABC|54=2|38=2|40=2|44=9");
+        let text = format!(
+            "the exchange is too busy for new orders: its {culprit} is behind; cancels still work, try again later"
+        );
+        expect_refusal_but_cancels_pass(&mut harness, &text);
+        harness.expect_message(1, "35=j|380=4|372=G|379=r");
+        (harness.core.loggers_write, harness.core.engine_runs) = (true, true);
+        harness.settle();
+        harness.expect_message(1, "150=4|11=c|41=rests");
+        send_orders(&mut harness, 0, 2, 1);
+        harness.settle();
+        (0..3).for_each(|n| _ = harness.expect_message(0, &format!("150=0|11=n{n}")));
+    }
 }
 
 #[test]
@@ -358,23 +363,18 @@ fn a_client_whose_rejections_outrun_the_log_waits_and_keeps_its_connection() {
 }
 
 #[test]
-fn a_flood_is_rejected_beyond_the_window_and_a_quiet_client_is_not() {
-    let mut harness = with_limits(BackpressureLimits { uncommitted: 100, ..BACKPRESSURE });
-    let mut sent = 0;
-    let mut rejected = |harness: &mut Harness, client: usize, orders: u64| {
-        send_orders(harness, client, sent, orders);
-        sent += orders;
-        harness.run_steps(3);
-        harness.take_messages(client).iter().filter(|message| message.has("150=8")).count()
-    };
-    harness.network.hold = true;
-    harness.set_flooded(true);
-    assert_eq!([40; 4].map(|orders| rejected(&mut harness, 0, orders)), [0, 0, 0, 40]);
-    assert_eq!(rejected(&mut harness, 1, 1), 0);
-    harness.network.hold = false;
+fn a_resent_replace_that_was_executed_gets_the_orders_state_although_replaces_are_rejected() {
+    let mut harness = with_limits(BACKPRESSURE);
+    let replace = "11=r|41=rests|55=ABC|54=2|38=2|40=2|44=9";
+    harness.send(1, "G", replace);
     harness.settle();
-    harness.network.hold = true;
-    assert_eq!([40; 3].map(|orders| rejected(&mut harness, 0, orders)), [0, 0, 40], "half the window");
-    harness.set_flooded(false);
-    assert_eq!([40; 3].map(|orders| rejected(&mut harness, 0, orders)), [0; 3], "a burst");
+    harness.expect_message(1, "150=5|11=r");
+    harness.core.engine_runs = false;
+    send_orders(&mut harness, 0, 0, 1);
+    harness.run_seconds(2);
+    harness.send(1, "G", &format!("97=Y|{replace}"));
+    harness.run_steps(5);
+    harness.core.engine_runs = true;
+    harness.settle();
+    harness.expect_message(1, "35=8|11=r|38=2");
 }

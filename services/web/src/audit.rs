@@ -135,7 +135,7 @@ mod tests {
     /// One command of each kind in the wire tables that is neither a client's nor a sequencer's.
     fn operator_commands() -> impl Iterator<Item = AdminCommand> {
         let base = CommandKind::ALL.iter().filter(|kind| kind.from_operator()).map(|kind| *kind as u8);
-        let extra = ExtraCommandKind::ALL.iter().filter(|kind| !kind.from_gateway()).map(|kind| *kind as u8);
+        let extra = ExtraCommandKind::ALL.iter().filter(|kind| kind.from_operator()).map(|kind| *kind as u8);
         base.chain(extra).map(|kind| {
             let mut bodies =
                 (1..=u8::MAX).flat_map(|byte| (0..wire::MAX_FRAME_LEN).map(move |len| vec![byte; len]));

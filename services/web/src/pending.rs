@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::oneshot;
+use wire::attachment::TooOld;
 use wire::event::{Event, EventData, OrderStatus, RejectReason};
 use wire::{ClOrdId, EventExtension, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
 
@@ -61,6 +62,8 @@ pub(crate) enum RequestOutcome {
         /// the id. 0 if there is none.
         order: OrderId,
     },
+    /// The engine rejected the request because it had waited too long on its way.
+    TooOld,
     /// A gateway rejected the request, so it never reached the sequencer.
     GatewayRejected {
         /// The gateway's text.
@@ -240,6 +243,7 @@ impl OutcomeTracker {
         }
         let session = header.session;
         let Ok(data) = event.data() else { return };
+        let is_too_old = || event.attachments().value::<TooOld>().is_some();
         let (name, outcome) = match data {
             // Do not resolve the request yet: the order's immediate fills may follow.
             EventData::Accepted(body) => {
@@ -248,6 +252,8 @@ impl OutcomeTracker {
             EventData::Replaced(body) if !body.precedes_trigger() && !body.is_trigger() => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
+            EventData::Rejected(body) if is_too_old() => (body.order.cl_ord_id, RequestOutcome::TooOld),
+            EventData::CancelRejected(body) if is_too_old() => (body.request, RequestOutcome::TooOld),
             EventData::Rejected(body) => (
                 body.order.cl_ord_id,
                 RequestOutcome::EngineRejected { reason: body.reason, order: body.original },

@@ -4,11 +4,11 @@
 //! therefore be rejected before numbering. The numbered but uncommitted commands form the *command window*,
 //! whose size is bounded.
 //!
-//! New orders are shed from when the window is 90% full until it drops below 70%, and whenever the cluster
-//! reports overload. The remaining capacity is left for requests such as cancels and logouts, which reduce
-//! risk.
+//! That bound only limits memory: [`FairWindow`] decides whose requests are admitted. From when the command
+//! window is 90% full until it drops below 70%, only members below their share are. The last 5% are reserved for
+//! logouts, and for one cancel, mass cancel and query of each member.
 
-use crate::{CommandId, Out, SessionOutput};
+use crate::{CommandId, FairWindow, Member, Out, RequestClass, SessionOutput};
 use cluster::GatewayInstance;
 use cluster::status::Overload;
 use std::fmt;
@@ -16,12 +16,15 @@ use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
 use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
 
+/// One in this many places of the command window is reserved; see the module's documentation.
+const RESERVE_DIVISOR: u64 = 20;
+
 /// The backpressure level, which determines the commands that the gateway accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pressure {
     /// Everything is accepted.
     Normal,
-    /// New orders are rejected. Cancels and logouts are still accepted, because they reduce risk.
+    /// New orders may be rejected. Cancels and logouts are still accepted, because they reduce risk.
     Shedding(Overload),
     /// The command window is full, so no command can be sent.
     Full(Overload),
@@ -54,8 +57,10 @@ impl std::error::Error for Superseded {}
 
 /// Tracks the command window: the commands that are numbered but not yet committed. A sequenced command
 /// counts until it commits, because a sequencer failover can roll it back.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 pub struct Admission {
+    /// The clients' requests that await an answer, whether committed or not.
+    pub window: FairWindow,
     /// The last command number assigned.
     numbered: u64,
     /// The number of the last committed command.
@@ -69,7 +74,13 @@ impl Admission {
     /// Creates an empty window for at most `limit` commands in flight.
     #[must_use]
     pub fn new(limit: u64) -> Self {
-        Self { numbered: 0, committed: 0, in_flight: WatermarkGauge::new(limit), exchange: None }
+        Self {
+            window: FairWindow::default(),
+            numbered: 0,
+            committed: 0,
+            in_flight: WatermarkGauge::new(limit),
+            exchange: None,
+        }
     }
 
     /// Sets or clears the reason why the cluster cannot accept new orders.
@@ -78,11 +89,52 @@ impl Admission {
         self.exchange = overload;
     }
 
-    /// The reason for shedding new orders, if any. Cluster overload takes precedence over this gateway's own.
+    /// The reason to reject everyone's new orders, if any.
+    #[must_use]
+    #[inline]
+    pub fn outage(&self) -> Option<Overload> {
+        let culprit = |oldest| if oldest <= self.committed { Overload::Engine } else { Overload::Loggers };
+        self.exchange.or_else(|| self.window.stalled_at().map(culprit))
+    }
+
+    /// Whether only the reserved part of the command window is free.
+    #[must_use]
+    #[inline]
+    pub fn is_in_reserve(&self) -> bool {
+        self.limit() - self.in_flight() <= self.limit() / RESERVE_DIVISOR
+    }
+
+    /// Whether a member's request is within its share, and the command window has capacity for it.
+    #[must_use]
+    #[inline]
+    pub fn has_room(&self, member: Member, class: RequestClass) -> bool {
+        if !self.is_in_reserve() {
+            return self.window.admits(member, class, self.in_flight.is_high());
+        }
+        self.in_flight() < self.limit()
+            && class != RequestClass::Order
+            && self.window.unanswered(member, class) == 0
+    }
+
+    /// The reason not to admit a member's request now, if any.
+    #[must_use]
+    #[inline]
+    pub fn obstacle(&self, member: Member, class: RequestClass) -> Option<Overload> {
+        let outage = self.outage().filter(|_| class == RequestClass::Order);
+        outage.or_else(|| (!self.has_room(member, class)).then_some(Overload::Gateway))
+    }
+
+    /// Records that the last command carries a member's request.
+    #[inline]
+    pub fn add_request(&mut self, now: Nanos, member: Member, class: RequestClass) {
+        self.window.add(now, self.numbered, member, class);
+    }
+
+    /// The reason why the cluster or the command window is short of capacity, if any. Cluster overload takes precedence over this gateway's own.
     #[must_use]
     #[inline]
     pub fn overload(&self) -> Option<Overload> {
-        self.exchange.or_else(|| self.in_flight.is_high().then_some(Overload::Gateway))
+        self.outage().or_else(|| self.in_flight.is_high().then_some(Overload::Gateway))
     }
 
     /// The current backpressure level.
@@ -153,6 +205,9 @@ pub struct CommandSender {
     /// The attachments (optional fields after the body) to send with the next command. Sending a command
     /// clears them.
     pub attached: AttachmentBuffer,
+    /// When the request that is being handled was read, if it has waited since. Commands carry this
+    /// time, so that the engine can reject an order that is too old.
+    pub arrived: Option<Nanos>,
     /// A reusable buffer for frames with attachments.
     long_frame: Vec<u8>,
 }
@@ -166,6 +221,7 @@ impl CommandSender {
             admission: Admission::new(limit),
             latest_incarnation: Incarnation(0),
             attached: AttachmentBuffer::default(),
+            arrived: None,
             long_frame: Vec::new(),
         }
     }
@@ -240,7 +296,8 @@ impl CommandSender {
         let GatewayInstance { gateway, incarnation } = self.instance;
         let source_seq = SourceSeq(self.admission.next_number());
         let mut buffer = [0; MAX_FRAME_LEN];
-        let length = write(&mut buffer, Origin { source: gateway, incarnation, source_seq, received: now });
+        let received = self.arrived.unwrap_or(now);
+        let length = write(&mut buffer, Origin { source: gateway, incarnation, source_seq, received });
         if self.attached.get().is_empty() {
             return out(SessionOutput::Command(&buffer[..length]));
         }
@@ -336,6 +393,21 @@ mod tests {
         assert_eq!(admission.pressure(), Pressure::Full(Overload::Gateway));
         admission.handle_committed(2);
         assert_eq!(admission.pressure(), Pressure::Normal);
+    }
+
+    #[test]
+    fn a_nearly_full_command_window_admits_small_members_and_at_last_only_one_cancel_of_each() {
+        let mut admission = Admission::new(100);
+        let mut fill = |member, class| {
+            let before = admission.numbered();
+            while admission.obstacle(Member(member), class).is_none() {
+                admission.next_number();
+                admission.add_request(Nanos(0), Member(member), class);
+            }
+            admission.numbered() - before
+        };
+        assert_eq!([1, 2, 3].map(|member| fill(member, RequestClass::Order)), [90, 5, 0]);
+        assert_eq!([RequestClass::Cancel, RequestClass::MassCancel].map(|class| fill(1, class)), [1, 1]);
     }
 
     #[test]

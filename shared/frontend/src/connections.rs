@@ -11,6 +11,7 @@
 use crate::channel::{Channel, certified_comp_ids};
 use crate::proxied::{Accepted, AwaitingHeader};
 use crate::read_budget::{FLOOD_READ_BYTES, READS_PER_CYCLE, ReadBudget};
+use crate::socket_wait::{SampleTimer, WaitingBytes};
 use crate::{ClientEvent, ConnectionId, ConnectionRejection, RejectedConnections};
 use anyhow::Context;
 use bus::readiness;
@@ -66,6 +67,7 @@ struct Connection {
     next_turn: Option<usize>,
     /// Whether reading is paused to slow the client down; see [`ClientConnections::pause`].
     is_paused: bool,
+    waiting_bytes: WaitingBytes,
 }
 
 impl Connection {
@@ -127,6 +129,8 @@ pub struct ClientConnections {
     handshakes: usize,
     budget: ReadBudget,
     paused: Vec<ConnectionId>,
+    sample_timer: SampleTimer,
+    socket_wait: Nanos,
     /// Whether the last attempt to accept a connection failed.
     is_accept_failing: bool,
     /// Changes in the state of connections' send buffers, to be reported to the frontend by the next poll.
@@ -159,6 +163,8 @@ impl ClientConnections {
             handshakes: 0,
             budget: ReadBudget::default(),
             paused: Vec::new(),
+            sample_timer: SampleTimer::default(),
+            socket_wait: Nanos(0),
             is_accept_failing: false,
             send_changes: Vec::new(),
             lost: Vec::new(),
@@ -221,6 +227,7 @@ impl ClientConnections {
         for listener in 0..self.listeners.len() {
             work += self.accept(listener, &mut handle);
         }
+        self.sample_unread_bytes(now);
         self.handshakes = HANDSHAKES_PER_CYCLE;
         self.budget.begin_cycle(now);
         for _ in 0..self.readable.len() {
@@ -258,6 +265,23 @@ impl ClientConnections {
             self.connections.remove(&connection);
         }
         Ok(work)
+    }
+
+    /// How long the bytes of the last [`ClientEvent::Received`] had waited in their socket.
+    pub fn socket_wait(&self) -> Nanos {
+        self.socket_wait
+    }
+
+    fn sample_unread_bytes(&mut self, now: Nanos) {
+        let Some(arrived) = self.sample_timer.poll(now) else { return };
+        for connection in self.readable.iter().chain(&self.paused) {
+            // If the socket is broken, its next read reports that.
+            if let Some(entry) = self.connections.get_mut(connection)
+                && let Ok(unread) = node::listener::unread_bytes(&*entry.stream.socket())
+            {
+                entry.waiting_bytes.handle_sample(arrived, unread);
+            }
+        }
     }
 
     /// Handles pending readiness events without blocking. Returns how many there were.
@@ -422,6 +446,7 @@ impl ClientConnections {
                 is_limit_reported: false,
                 next_turn: None,
                 is_paused: false,
+                waiting_bytes: WaitingBytes::default(),
             },
         );
         handle(self, connection, ClientEvent::Connected(address));
@@ -459,6 +484,10 @@ impl ClientConnections {
             }
             let read = entry.stream.read(&mut buffer[..self.budget.read_len()]);
             let (address, has_more) = (entry.address, entry.is_peer_closed || entry.stream.has_more());
+            let taken = read.as_ref().map_or(0, |count| *count);
+            let is_interrupted = read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::Interrupted);
+            let is_drained = taken < self.budget.read_len() && !has_more && !is_interrupted;
+            self.socket_wait = entry.waiting_bytes.handle_read(self.now, taken, is_drained);
             if let Some(certificate) = entry.stream.take_certificate() {
                 handle(self, connection, ClientEvent::Certified(certified_comp_ids(&certificate)));
             }
@@ -667,6 +696,31 @@ mod tests {
             });
             assert_eq!(events, expected);
         }
+    }
+
+    #[test]
+    fn the_time_that_bytes_spend_in_a_paused_connections_socket_is_measured() {
+        let (mut connections, address) = listening(LIMITS);
+        let mut client = std::net::TcpStream::connect(address).unwrap();
+        let mut connection = None;
+        while connection.is_none() {
+            connections.poll(Nanos(0), |_, id, _| connection = Some(id)).unwrap();
+        }
+        let connection = connection.unwrap();
+        connections.pause(connection);
+        client.write_all(b"order").unwrap();
+        let socket = connections.connections.get_mut(&connection).unwrap().stream.socket();
+        while socket.peek(&mut [0]).is_err() {}
+        for tenth in 1..30 {
+            connections.poll(Nanos::from_millis(100 * tenth), |_, _, _| {}).unwrap();
+        }
+        connections.resume(|_| true);
+        let mut wait = None;
+        let note = |connections: &mut ClientConnections, _, _: ClientEvent<'_>| {
+            wait = Some(connections.socket_wait());
+        };
+        connections.poll(Nanos::from_millis(3_000), note).unwrap();
+        assert_eq!(wait, Some(Nanos::from_millis(2_900)));
     }
 
     #[test]

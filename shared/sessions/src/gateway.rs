@@ -16,11 +16,12 @@ use authentication::{LogonDecision, PasswordVerifier, PendingLogonLimits};
 use cluster::StreamState;
 use cluster::status::Overload;
 use frontend::{
-    ClientEvent, CommandId, CommandSender, ConnectionId, ConnectionRejection, Frontend, FrontendStatus, Out,
-    Restrictions, SessionOutput, ShedOrders,
+    ClientEvent, CommandId, CommandSender, ConnectionId, ConnectionRejection, Frontend, FrontendStatus,
+    Member, Out, RequestClass, Restrictions, SessionOutput, ShedOrders,
 };
 use node::{Configuration, NodeEntry, Started, Waker};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use wire::{AttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
@@ -36,9 +37,13 @@ const NOT_ACTIVATED: &str = "this cluster cannot identify callers yet: an operat
 struct Connection {
     /// The name under which the client has logged on. It is empty if the client has not.
     caller: Vec<u8>,
+    /// The caller's share of the gateway's window. Each anonymous connection has a share of its own.
+    member: Option<Member>,
     reader: MessageReader,
     unsent: Vec<u8>,
     in_flight: usize,
+    /// The responses that have been queued since the socket last accepted bytes. They still count as in flight.
+    undelivered: usize,
     heard_at: Nanos,
     is_blocked: bool,
 }
@@ -166,6 +171,9 @@ impl ServiceFrontend {
         }
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.caller = identified.comp_id;
+        let mut hasher = DefaultHasher::new();
+        connection.caller.hash(&mut hasher);
+        connection.member = Some(Member(hasher.finish()));
         Head::new(Kind::LoggedOn, 0).write(&[], &mut connection.unsent);
         self.ready.insert(id);
         // The client may have sent further messages without waiting for the response to its Logon.
@@ -189,7 +197,9 @@ impl ServiceFrontend {
         let Some(connection) = self.connections.get_mut(&id) else { return Ok(()) };
         while let Some((head, payload)) = connection.reader.poll_up_to(MAX_BODY_BYTES)? {
             connection.heard_at = now;
-            let overload = self.commands.admission.overload();
+            // The gateway cannot tell which of a service's requests reduce risk, so all count as orders.
+            let member = connection.member.unwrap_or(Member(id.0));
+            let overload = self.commands.admission.obstacle(member, RequestClass::Order);
             let answer = if head.kind == Kind::Follow {
                 let follower = Subscriber::new(head.number, payload, &self.publications);
                 let following = follower.head(Kind::Following);
@@ -202,7 +212,7 @@ impl ServiceFrontend {
             } else if overload.is_some() || self.restrictions.is_halted {
                 self.shed.add(overload.filter(|_| !self.restrictions.is_halted));
                 head.answer(Kind::Busy)
-            } else if connection.in_flight == MAX_IN_FLIGHT || self.is_stopping {
+            } else if connection.in_flight + connection.undelivered >= MAX_IN_FLIGHT || self.is_stopping {
                 head.answer(Kind::Busy)
             } else {
                 if !connection.caller.is_empty() {
@@ -213,6 +223,7 @@ impl ServiceFrontend {
                 }
                 self.commands.send_encoded(now, COMMAND_KIND, head.as_bytes(), out);
                 self.unanswered.push_back((self.commands.admission.numbered(), id));
+                self.commands.admission.add_request(now, member, RequestClass::Order);
                 connection.in_flight += 1;
                 continue;
             };
@@ -231,6 +242,7 @@ impl ServiceFrontend {
             self.unanswered.pop_front();
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             connection.in_flight -= 1;
+            connection.undelivered += usize::from(connection.is_blocked);
             if command == answered {
                 head.write(payload, &mut connection.unsent);
                 self.ready.insert(id);
@@ -382,7 +394,9 @@ impl Frontend for ServiceFrontend {
             ClientEvent::Connected(_) | ClientEvent::SendBufferExceeded => self.disconnect(id, None, out),
             ClientEvent::Received(bytes) => self.handle_bytes(now, id, bytes, out),
             ClientEvent::SendBlocked(is_blocked) => {
-                self.connections.entry(id).and_modify(|connection| connection.is_blocked = is_blocked);
+                if let Some(connection) = self.connections.get_mut(&id) {
+                    (connection.is_blocked, connection.undelivered) = (is_blocked, 0);
+                }
                 self.ready.insert(id);
             }
             ClientEvent::Disconnected => drop(self.remove(id)),

@@ -115,7 +115,7 @@ impl ClientSessions {
             attached: &mut core.attached,
         };
         match reader.read(message) {
-            Ok(request) => self.check_ids(now, index, request, out),
+            Ok(request) => self.admit(now, index, request, out),
             Err(Invalid { code, text }) => {
                 binary.connection.iter_mut().for_each(|binary| binary.reject(now, code, &text));
             }

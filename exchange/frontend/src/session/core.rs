@@ -6,6 +6,7 @@
 
 use crate::session::delivery::{DeliveryMarks, ReportDelivery};
 use crate::session::held::HeldRequest;
+use crate::session::undelivered::UndeliveredAnswers;
 use crate::session::{ClientConfig, ConnectionId};
 use calendar::{SessionSchedule, SessionState};
 use cluster::GatewayInstance;
@@ -33,7 +34,7 @@ pub(crate) struct SessionCore {
     pub(crate) marks: DeliveryMarks,
     /// The attachments to send with the most recent request.
     pub(crate) attached: AttachmentBuffer,
-    /// The most recent request, if it is waiting for a lookup in the used-id index.
+    /// The most recent request, if it is waiting for the used-id index or for the budget of cancels.
     pub(crate) held: Option<HeldRequest>,
 }
 
@@ -43,6 +44,9 @@ pub(crate) struct ClientConnection {
     pub(crate) address: IpAddr,
     /// When bytes were last received.
     pub(crate) received_at: Nanos,
+    /// When the oldest input that has not been processed was read.
+    pub(crate) arrived_at: Nanos,
+    pub(crate) undelivered: UndeliveredAnswers,
     /// While sending is blocked until the client reads more: when it last made progress.
     pub(crate) blocked_since: Option<Nanos>,
     /// When the schedule ends the session.
@@ -52,7 +56,16 @@ pub(crate) struct ClientConnection {
 
 impl ClientConnection {
     pub(crate) fn new(now: Nanos, id: ConnectionId, address: IpAddr) -> Self {
-        Self { id, address, received_at: now, blocked_since: None, closes_at: None, pending_logout: None }
+        Self {
+            id,
+            address,
+            received_at: now,
+            arrived_at: now,
+            undelivered: UndeliveredAnswers::default(),
+            blocked_since: None,
+            closes_at: None,
+            pending_logout: None,
+        }
     }
 }
 

@@ -1,11 +1,14 @@
 //! Per-participant quotas for requests that a trusted session, such as a web node's, sends for its customers.
 //!
 //! Each participant gets its own quota, with the limits of the first session that sends for it. One customer
-//! therefore cannot exhaust a web node's quota, and many customers are not squeezed into a single one.
+//! therefore cannot exhaust a web node's quota, and many customers are not squeezed into a single one. Each
+//! also has its own share of the gateway's window.
 
 use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, Rejection, Request};
 use crate::session::quotas::{QuotaExceeded, Quotas};
+use crate::session::shares::{class_of, member_of};
+use frontend::{Admission, Member, RequestClass};
 use hashbrown::HashMap;
 use node::configuration::SessionLimits;
 use rustc_hash::FxBuildHasher;
@@ -20,14 +23,15 @@ pub(super) struct TrustedSender<'a> {
     /// The session or API key on whose behalf the request is sent. Not used for batches.
     pub(super) owner: SessionId,
     pub(super) accounts: &'a DefaultAccounts,
+    pub(super) admission: &'a Admission,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct CustomerQuotas {
     quotas: Quotas,
     indexes: HashMap<ParticipantId, usize, FxBuildHasher>,
-    /// The indexes of the quotas charged for the most recent request.
-    charged: Vec<usize>,
+    /// The index of each quota that was charged for the most recent request, and its member.
+    charged: Vec<(usize, Member)>,
 }
 
 impl CustomerQuotas {
@@ -49,18 +53,19 @@ impl CustomerQuotas {
         attached: &mut AttachmentBuffer,
     ) -> Option<QuotaExceeded> {
         self.charged.clear();
-        if let Ok(Request::Ledger(LedgerRequest::Batch(_))) = request {
-            return self.check_batch(now, sender, attached);
+        if let Ok(batch @ Request::Ledger(LedgerRequest::Batch(_))) = request {
+            return self.check_batch(now, sender, class_of(batch), attached);
         }
         let index = self.index(sender, sender.owner);
-        self.charged.push(index);
-        self.quotas.check(now, index, request)
+        self.charged.push((index, member_of(sender.accounts, sender.owner)));
+        self.quotas.check(now, index, request, 0)
     }
 
     fn check_batch(
         &mut self,
         now: Nanos,
         sender: &TrustedSender<'_>,
+        class: RequestClass,
         attached: &mut AttachmentBuffer,
     ) -> Option<QuotaExceeded> {
         let operations: Vec<_> = Operations::of(attached.get()).ok()?.iter().collect();
@@ -68,10 +73,12 @@ impl CustomerQuotas {
         let (mut rejected, mut first) = (Vec::new(), 0);
         for run in operations.chunk_by(|one, next| key_of(one) == key_of(next)) {
             let key = key_of(&run[0]);
-            let index = self.index(sender, key.unwrap_or(sender.session));
+            let owner = key.unwrap_or(sender.session);
+            let (index, member) = (self.index(sender, owner), member_of(sender.accounts, owner));
+            let beyond_share = (!sender.admission.has_room(member, class)).then_some(QuotaExceeded::Share);
             // The cast cannot truncate, because the size of a batch is bounded.
-            match self.quotas.check_operations(now, index, run.len() as u32) {
-                None => self.charged.push(index),
+            match self.quotas.check_operations(now, index, run.len() as u32, 0).or(beyond_share) {
+                None => self.charged.push((index, member)),
                 exceeded if key.is_none() || run.len() == operations.len() => return exceeded,
                 Some(_) => rejected.push(first..first + run.len()),
             }
@@ -84,14 +91,23 @@ impl CustomerQuotas {
             attached.add_bytes(AttachmentKind::Operations, &bytes);
             in_order.iter().for_each(|in_order| attached.add(in_order));
         }
-        self.charged.sort_unstable();
+        self.charged.sort_unstable_by_key(|(index, _)| *index);
         self.charged.dedup();
         None
     }
 
-    /// Records that the most recent request was sent as command `number`.
-    pub(super) fn handle_sent(&mut self, number: u64, lists_orders: bool) {
-        self.charged.drain(..).for_each(|index| self.quotas.handle_sent(number, index, lists_orders));
+    /// Records that the most recent request was sent as the last command.
+    pub(super) fn handle_sent(
+        &mut self,
+        now: Nanos,
+        admission: &mut Admission,
+        class: RequestClass,
+        lists_orders: bool,
+    ) {
+        for (index, member) in self.charged.drain(..) {
+            self.quotas.handle_sent(admission.numbered(), index, lists_orders);
+            admission.add_request(now, member, class);
+        }
     }
 
     /// Charges the participant for a mass status response that lists `orders` open orders.
@@ -103,7 +119,7 @@ impl CustomerQuotas {
 
     /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
     pub(super) fn handle_answered(&mut self, upto: u64) {
-        self.quotas.handle_answered(upto);
+        self.quotas.handle_answered(upto, |_, _| {});
     }
 }
 

@@ -14,7 +14,9 @@
 //! | `directory`, `work` | session lookup; work queues and timers |
 //! | `created` | sessions that operators create at run time |
 //! | `delivery` | tracks delivered and missed reports |
-//! | `held` | requests waiting for the used-id index |
+//! | `held` | requests waiting for the used-id index, or for the budget of cancels |
+//! | `shares` | whose share of the gateway's window a request uses |
+//! | `undelivered` | answers that have not reached the client's socket |
 //! | `quotas` | rate and in-flight limits per session |
 //! | `customers` | limits per customer of a trusted session |
 //! | `subscriptions` | subscriptions to trading phase changes |
@@ -33,8 +35,10 @@ mod logons;
 mod logouts;
 mod quotas;
 mod requests;
+mod shares;
 mod slices;
 mod subscriptions;
+mod undelivered;
 mod waiting_events;
 mod work;
 
@@ -216,7 +220,7 @@ impl ClientSessions {
 
     /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
     pub fn handle_answered(&mut self, upto: u64) {
-        self.quotas.handle_answered(upto);
+        self.quotas.handle_answered(upto, |index, limit| self.clients[index].core.handle_answer(limit));
         self.customers.handle_answered(upto);
     }
 
@@ -256,6 +260,7 @@ impl ClientSessions {
             },
             ClientEvent::SendBlocked(is_blocked) => {
                 if let Some(&index) = self.clients.by_connection.get(&connection) {
+                    self.clients[index].core.release_delivered();
                     let connection = &mut self.clients[index].core.connection;
                     connection
                         .iter_mut()

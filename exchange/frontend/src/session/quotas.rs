@@ -18,7 +18,10 @@ const BYTES_PER_MESSAGE: u64 = 512;
 /// exchange two commands.
 const LOCKOUT: Nanos = Nanos::SECOND;
 
-/// The quota that a request has exceeded. Each variant carries the configured limit.
+/// Text (58) for a request other than a new order whose participant has used its share of a full window.
+pub(super) const SHARE_USED: &str = "the exchange is too busy: this gateway has too many requests of yours in flight; nothing was done, try again later";
+
+/// The quota that a request has exceeded, with the configured limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QuotaExceeded {
     /// Too many messages a second.
@@ -28,6 +31,8 @@ pub(crate) enum QuotaExceeded {
     /// A mass status request came too soon after the previous one, whose response is charged at this many
     /// orders per second.
     OrderList(u32),
+    /// The gateway's window is full, and the participant has used its share.
+    Share,
 }
 
 impl fmt::Display for QuotaExceeded {
@@ -41,6 +46,7 @@ impl fmt::Display for QuotaExceeded {
                 f,
                 "too many requests without an answer: this session may have {limit}; cancels still work, try again later"
             ),
+            Self::Share => f.write_str(SHARE_USED),
             Self::OrderList(u32::MAX) => f.write_str(
                 "the open orders that were asked for before are still being reported: one such request at a time",
             ),
@@ -81,21 +87,26 @@ impl Quotas {
         now: Nanos,
         client: usize,
         count: u32,
+        undelivered: u32,
     ) -> Option<QuotaExceeded> {
         let quota = &mut self.sessions[client];
-        quota.count_request(now, count, false).or_else(|| quota.check_in_flight(self.unanswered.of(client)))
+        quota
+            .count_request(now, count, false)
+            .or_else(|| quota.check_in_flight(self.unanswered.of(client) + undelivered))
     }
 
     /// Charges an application message to the quota. Returns the exceeded limit, if any. Cancels always pass,
-    /// because they reduce risk. So do invalid messages, which are rejected anyway.
+    /// because they reduce risk. So do invalid messages, which are rejected anyway. `undelivered` answers count
+    /// as requests in flight.
     pub(crate) fn check(
         &mut self,
         now: Nanos,
         client: usize,
         request: &Result<Request, Rejection>,
+        undelivered: u32,
     ) -> Option<QuotaExceeded> {
         if let Ok(Request::Ledger(LedgerRequest::Batch(batch))) = request {
-            return self.check_operations(now, client, batch.operations);
+            return self.check_operations(now, client, batch.operations, undelivered);
         }
         let always_passes = matches!(
             request,
@@ -114,17 +125,15 @@ impl Quotas {
             _ => 1,
         };
         let exceeded = quota.count_request(now, weight, always_passes);
+        let in_flight = quota.check_in_flight(self.unanswered.of(client) + undelivered);
         match request {
-            Ok(Request::New(_) | Request::PossResend(PossResendRequest::New(_)) | Request::Ledger(_)) => {
-                exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client)))
-            }
-            Ok(Request::Quote(_)) if !always_passes => {
-                exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client)))
-            }
-            Ok(Request::MassStatus(_)) => {
-                exceeded.or_else(|| quota.check_order_list(now, self.order_lists[client] > self.answered))
-            }
-            _ => exceeded,
+            _ if always_passes => exceeded,
+            // The gateway answers these itself.
+            Ok(Request::ReferenceData(_) | Request::Definitions(_)) => exceeded,
+            Ok(Request::MassStatus(_)) => exceeded
+                .or_else(|| quota.check_order_list(now, self.order_lists[client] > self.answered))
+                .or(in_flight),
+            _ => exceeded.or(in_flight),
         }
     }
 
@@ -141,9 +150,10 @@ impl Quotas {
         self.sessions[client].handle_order_list(now, orders);
     }
 
-    /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
-    pub(crate) fn handle_answered(&mut self, upto: u64) {
-        self.unanswered.remove_upto(upto);
+    /// Releases the in-flight quota of all commands up to number `upto`, which have been answered. Calls
+    /// `released` for each request, with the index of its quota and that quota's limit on requests in flight.
+    pub(crate) fn handle_answered(&mut self, upto: u64, mut released: impl FnMut(usize, u32)) {
+        self.unanswered.remove_upto(upto, |client| released(client, self.sessions[client].limits.in_flight));
         self.answered = upto;
     }
 
@@ -277,11 +287,12 @@ impl UnansweredRequests {
     }
 
     /// Removes the requests whose commands, up to and including `number`, have been answered.
-    fn remove_upto(&mut self, number: u64) {
+    fn remove_upto(&mut self, number: u64, mut removed: impl FnMut(usize)) {
         while let Some(request) = self.requests.front()
             && request.number <= number
         {
             self.counts[request.client as usize] -= 1;
+            removed(request.client as usize);
             self.requests.pop_front();
         }
     }
@@ -367,7 +378,7 @@ mod tests {
                 sent.push((number, client));
                 if let Some(back) = answer {
                     answered = answered.max(number.saturating_sub(back));
-                    requests.remove_upto(answered);
+                    requests.remove_upto(answered, |_| {});
                 }
                 let open = |client: usize| sent.iter().filter(|s| s.0 > answered && s.1 == client).count();
                 for client in 0..5 {

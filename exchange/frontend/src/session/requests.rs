@@ -4,7 +4,7 @@
 //! A new order passes through [`ClientSessions::handle_bytes`], its codec, the used-id lookup,
 //! [`ClientSessions::handle_request`] and [`CommandSender::send`].
 //!
-//! Under overload, during a halt or above a quota, the gateway rejects new orders itself but still forwards
+//! Under overload, during a halt or above a quota, the gateway rejects requests itself but still forwards
 //! cancels, so clients can reduce their risk. The gateway stores no orders. If a rejection could be mistaken
 //! for the status of a live order, the gateway lets the engine respond, or rejects without stating an order
 //! status.
@@ -21,9 +21,12 @@ use crate::fix::requests::{
 use crate::session::client::Obstacle;
 use crate::session::core::ClientConnection;
 use crate::session::customers::TrustedSender;
-use crate::session::quotas::QuotaExceeded;
+use crate::session::held::BUDGET_TIMEOUT;
+use crate::session::quotas::{QuotaExceeded, SHARE_USED};
+use crate::session::shares::{class_of, member_of};
 use crate::session::{ClientSessions, ConnectionId, Out};
-use frontend::Pressure;
+use cluster::status::Overload;
+use frontend::{Pressure, RequestClass};
 use std::borrow::Cow;
 use wire::command::{MOST_UNMARKED, NewOrder};
 use wire::extension::Extended;
@@ -47,6 +50,13 @@ const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was d
 /// Text (58) for rejecting a mass quote while the exchange is overloaded or the engines have diverged.
 const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones stand, and can be cancelled";
 
+/// Text (58) for rejecting a replace while the exchange is overloaded.
+const REPLACE_BUSY: &str =
+    "the exchange is too busy for replaces: the order is unchanged; cancels still work, try again later";
+
+/// A request that has waited for less than this counts as having just arrived. Only commands with the same time
+/// of arrival can share a frame.
+const MIN_NOTED_WAIT: Nanos = Nanos::from_millis(10);
 /// The maximum bytes of a client's input to set aside while its logout is pending.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
 /// When a socket read returns at least this many bytes, the used-id index entries for all its requests are
@@ -61,6 +71,11 @@ const RESPONSE_HEADROOM: usize = MOST_UNMARKED as usize / 4;
 /// the client does not appear dead.
 const HELD_READ_INTERVAL: Nanos = Nanos::from_millis(100);
 
+fn is_repeated_replace(request: &Request, ids: RequestIds) -> bool {
+    matches!(request, Request::PossResend(PossResendRequest::Replace(_)))
+        || matches!(request, Request::Replace(_)) && ids.is_reused()
+}
+
 impl ClientSessions {
     /// Whether the gateway should read more from this connection. The rejections that the gateway itself
     /// sends to a FIX client must also be recorded in the log, so reading pauses while too many are
@@ -68,6 +83,13 @@ impl ClientSessions {
     pub fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
         let Some(&index) = self.clients.by_connection.get(&connection) else { return true };
         let (client, admission) = (&mut self.clients[index], &self.commands.admission);
+        if let Some(connection) = &client.core.connection
+            && client.core.held.as_ref().is_some_and(|held| held.awaits_budget)
+            && now.since(connection.received_at) < BUDGET_TIMEOUT
+        {
+            // The socket is the session's queue. An occasional read shows that the client is alive.
+            return false;
+        }
         if client.is_binary() || !client.is_logged_on() {
             return true;
         }
@@ -85,7 +107,9 @@ impl ClientSessions {
         let is_recent =
             |connection: &ClientConnection| now.since(connection.received_at) < HELD_READ_INTERVAL;
         let is_held = client.core.held.is_some() && client.core.connection.as_ref().is_some_and(is_recent);
-        !(is_held || admission.overload().is_some() && client.has_many_unrecorded())
+        !(is_held
+            || (admission.overload().is_some() || admission.window.is_limiting())
+                && client.has_many_unrecorded())
     }
 
     /// Handles bytes from a connection that is bound to a session.
@@ -93,6 +117,9 @@ impl ClientSessions {
         let client = &mut self.clients[index];
         if let Some(connection) = &mut client.core.connection {
             connection.received_at = now;
+            if client.core.held.is_none() {
+                connection.arrived_at = now;
+            }
             if let Some(pending) = &mut connection.pending_logout
                 && pending.unprocessed.len() < MAX_UNPROCESSED_BYTES
             {
@@ -144,10 +171,19 @@ impl ClientSessions {
         }
     }
 
+    /// Takes a valid request from a protocol's decoder. Holds it if it is a cancel beyond its budget.
+    #[inline(always)]
+    pub(super) fn admit(&mut self, now: Nanos, index: usize, request: Request, out: Out<'_>) {
+        if self.is_beyond_cancel_budget(index, &request) {
+            return self.hold_cancel(now, index, request);
+        }
+        self.look_up_ids(now, index, request, out);
+    }
+
     /// Looks up the request's ids in the used-id index, then handles the request. Holds it if the lookup has
     /// to wait.
     #[inline(always)]
-    pub(super) fn check_ids(&mut self, now: Nanos, index: usize, request: Request, out: Out<'_>) {
+    pub(super) fn look_up_ids(&mut self, now: Nanos, index: usize, request: Request, out: Out<'_>) {
         let (exchange, attached) = (&self.exchange, &mut self.clients[index].core.attached);
         match self.used_ids.check(&request, exchange.instruments.rules, &exchange.accounts, attached) {
             RequestIds::Loading => self.hold(now, index, request),
@@ -173,16 +209,27 @@ impl ClientSessions {
                 limits,
                 owner: client.binary.request_owner,
                 accounts,
+                admission: &self.commands.admission,
             };
             self.customers.check(now, &sender, request, &mut client.core.attached)
         } else {
-            self.quotas.check(now, index, request)
+            self.quotas.check(now, index, request, self.clients[index].core.undelivered())
         };
         let request = match request {
             Ok(request) => request,
             Err(rejection) => return self.reject(now, index, rejection),
         };
-        if exceeded.is_none() && (self.unavailable_text(request).is_none() || ids.is_reused()) {
+        let mut overload = self.overload_for(index, request, is_trusted);
+        // An order that is forwarded despite an overload only asks for its state.
+        let mut is_question = overload.is_some() && request.new_order().is_some();
+        // A rejection would say that the order is unchanged, but this replace may have been executed before.
+        if overload.is_some()
+            && is_repeated_replace(request, ids)
+            && self.commands.admission.has_room(self.member(index), RequestClass::Query)
+        {
+            (overload, is_question) = (None, true);
+        }
+        if exceeded.is_none() && (self.unavailable_text(request, overload).is_none() || ids.is_reused()) {
             if !is_trusted && self.defer(index, request, ids) {
                 return;
             }
@@ -191,30 +238,63 @@ impl ClientSessions {
             // Failure can be ignored: if the command window is too full for them, it is too full for this
             // request as well.
             self.record_answers(now, index, false, out);
+            // Those records may have taken the last places.
+            if let Pressure::Full(why) = self.commands.admission.pressure() {
+                overload = Some(why);
+            }
         }
         let numbered = self.commands.admission.numbered();
         self.commands.attached.set(self.clients[index].core.attached.get());
         let client = &mut self.clients[index];
+        let arrived = client.core.connection.as_ref().map(|connection| connection.arrived_at);
+        self.commands.arrived = arrived.filter(|arrived| now.since(*arrived) >= MIN_NOTED_WAIT);
         match (request, exceeded) {
-            (Request::New(order), _) => self.handle_new_order(now, index, order, exceeded, ids, out),
+            (Request::New(order), _) => match self.order_obstacle(request, overload, exceeded) {
+                Some(text) => self.reject_new_order(now, index, order, (&text, exceeded.is_none()), ids, out),
+                None => send_checked(&mut self.commands, now, *order, ids, out),
+            },
             (_, Some(exceeded)) => client.reject_as_retryable(now, Obstacle::Quota, request.id(), exceeded),
-            (_, None) => self.forward(now, index, *request, ids, out),
+            (_, None) => self.forward(now, index, *request, overload, ids, out),
         }
+        self.commands.arrived = None;
         self.commands.attached.clear();
         if self.commands.admission.numbered() > numbered {
             let lists_orders = matches!(request, Request::MassStatus(_));
             self.clients[index].fix.handle_forwarded();
             self.quotas.handle_sent(self.commands.admission.numbered(), index, lists_orders);
+            let class = if is_question { RequestClass::Query } else { class_of(request) };
             if is_trusted {
-                self.customers.handle_sent(self.commands.admission.numbered(), lists_orders);
+                self.customers.handle_sent(now, &mut self.commands.admission, class, lists_orders);
+            } else {
+                self.count_sent(now, index, class);
             }
         }
     }
 
-    /// Returns the rejection text if the request adds risk and the exchange is halted or overloaded.
+    /// The overload because of which the request cannot be admitted, if any.
     #[inline]
-    fn unavailable_text(&self, request: &Request) -> Option<&'static str> {
-        let (is_halted, overload) = (self.exchange.is_halted, self.commands.admission.overload());
+    fn overload_for(&self, index: usize, request: &Request, is_trusted: bool) -> Option<Overload> {
+        let (admission, class) = (&self.commands.admission, class_of(request));
+        match request {
+            // Each customer in the batch has been checked against its own share.
+            Request::Ledger(LedgerRequest::Batch(_)) if is_trusted => {
+                admission.outage().filter(|_| class == RequestClass::Order)
+            }
+            // This cancel was within its budget, or has waited long enough.
+            _ if matches!(class, RequestClass::Cancel | RequestClass::MassCancel)
+                && !is_trusted
+                && !admission.is_in_reserve() =>
+            {
+                None
+            }
+            _ => admission.obstacle(self.member(index), class),
+        }
+    }
+
+    /// Returns the rejection text if the exchange is halted or overloaded for this request.
+    #[inline]
+    fn unavailable_text(&self, request: &Request, overload: Option<Overload>) -> Option<&'static str> {
+        let is_halted = self.exchange.is_halted;
         match request {
             Request::New(_) if is_halted => Some(HALTED_TEXT),
             Request::New(_) => overload.map(reports::overload_text),
@@ -223,29 +303,48 @@ impl ClientSessions {
             Request::Quote(quote) if (is_halted || overload.is_some()) && !quote.is_cancel() => {
                 Some(QUOTES_BUSY)
             }
-            _ => None,
+            _ if overload.is_none() => None,
+            Request::ReferenceData(_) | Request::Definitions(_) => None,
+            // `forward` says that the exchange cannot be reached.
+            _ if matches!(self.commands.admission.pressure(), Pressure::Full(_)) => None,
+            Request::Replace(_) => Some(REPLACE_BUSY),
+            Request::PossResend(PossResendRequest::New(order)) if self.may_ask_about(&{ order.body }) => None,
+            _ => Some(SHARE_USED),
         }
     }
 
-    /// Forwards or rejects a new order. If the exchange is unavailable and the client is also over quota, the
-    /// rejection cites the exchange.
-    fn handle_new_order(
+    /// Whether the engine may be asked about an order that cannot be admitted. The question uses the budget of
+    /// queries, so that a member cannot escape its share by repeating ids.
+    fn may_ask_about(&self, order: &NewOrder) -> bool {
+        let member = member_of(&self.exchange.accounts, order.session);
+        self.commands.admission.has_room(member, RequestClass::Query)
+    }
+
+    /// The text with which a new order must be rejected, if any. If the exchange is unavailable and the client
+    /// is also over quota, the text cites the exchange.
+    #[inline]
+    fn order_obstacle(
+        &mut self,
+        order: &Request,
+        overload: Option<Overload>,
+        exceeded: Option<QuotaExceeded>,
+    ) -> Option<Cow<'static, str>> {
+        let unavailable = self.unavailable_text(order, overload);
+        if unavailable.is_some() {
+            self.shed.add(overload.filter(|_| !self.exchange.is_halted));
+        }
+        unavailable.map(Cow::from).or_else(|| Some(exceeded?.to_string().into()))
+    }
+
+    fn reject_new_order(
         &mut self,
         now: Nanos,
         index: usize,
         order: &NewOrder,
-        exceeded: Option<QuotaExceeded>,
+        (text, is_within_quota): (&str, bool),
         ids: RequestIds,
         out: Out<'_>,
     ) {
-        let unavailable = self.unavailable_text(&Request::New(*order));
-        if unavailable.is_some() {
-            self.shed.add(self.commands.admission.overload().filter(|_| !self.exchange.is_halted));
-        }
-        let is_within_quota = exceeded.is_none();
-        let Some(text) = unavailable.map(Cow::from).or_else(|| Some(exceeded?.to_string().into())) else {
-            return send_checked(&mut self.commands, now, *order, ids, out);
-        };
         let attached = self.clients[index].core.attached.get();
         let invalid = RejectedOrder::attached(order.cl_ord_id, attached);
         let is_invalid = invalid.is_some();
@@ -255,7 +354,7 @@ impl ClientSessions {
                 attached,
                 &self.exchange.instruments,
                 RejectionReason::Temporary,
-                &text,
+                text,
             )
         });
         if !ids.is_reused() {
@@ -272,8 +371,7 @@ impl ClientSessions {
         }
         // The ClOrdID belongs to an earlier order. An execution report with that id must show the earlier
         // order's state, which only the engine knows, so let the engine reject if possible.
-        let has_capacity = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
-        if is_within_quota && has_capacity && self.exchange.instruments.rules.has_attachments() {
+        if is_within_quota && self.may_ask_about(order) && self.exchange.instruments.rules.has_attachments() {
             if !is_invalid {
                 rejected.attach_to(&mut self.commands.attached);
             }
@@ -286,8 +384,16 @@ impl ClientSessions {
 
     /// Handles any request other than a plain new order: forwards it if the exchange can accept it, or
     /// responds locally.
-    fn forward(&mut self, now: Nanos, index: usize, request: Request, ids: RequestIds, out: Out<'_>) {
-        if let Some(text) = self.unavailable_text(&request) {
+    fn forward(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: Request,
+        overload: Option<Overload>,
+        ids: RequestIds,
+        out: Out<'_>,
+    ) {
+        if let Some(text) = self.unavailable_text(&request, overload) {
             return self.clients[index].reject_as_retryable(now, Obstacle::Unavailable, request.id(), text);
         }
         let is_full = matches!(self.commands.admission.pressure(), Pressure::Full(_));
@@ -327,7 +433,7 @@ impl ClientSessions {
             // We are halted or overloaded, but this PossResend may duplicate a live order. A rejection would
             // suggest that order is dead, so request its status instead.
             Request::PossResend(PossResendRequest::New(order))
-                if self.exchange.is_halted || commands.admission.overload().is_some() =>
+                if self.exchange.is_halted || overload.is_some() =>
             {
                 let question = PossResendRequest::status_request(&{ order.body });
                 send_checked(commands, now, question, ids, out);

@@ -1,7 +1,7 @@
 //! A trusted session that acts for API keys.
 
 use super::{Peer, executions, logon, logout_text, order, reject, start_with};
-use crate::exchange::act;
+use crate::exchange::{BACKPRESSURE, act};
 use crate::harness::{Harness, HarnessConfig};
 use node::configuration::SessionLimits;
 use sbe::GatewayMessage::{self, LedgerResults};
@@ -110,4 +110,23 @@ fn quotas_count_by_participant_and_others_cannot_use_them_up() {
     assert_eq!(details, [(true, Some(RefusalDetail::OverQuota)), (false, None)]);
     let owners: Vec<_> = executions(answers).iter().map(|report| report.on_behalf_of).collect();
     assert_eq!(owners, [KEYS[0], KEYS[0], KEYS[0], KEYS[1]], "the session's own hard limit does not count");
+}
+
+#[test]
+fn each_customer_has_its_own_share_of_a_full_window() {
+    let backpressure = gateway::BackpressureLimits { uncommitted: 10, ..BACKPRESSURE };
+    let (mut harness, peer) = start(HarnessConfig { backpressure, ..HarnessConfig::default() });
+    harness.set_flooded(true);
+    (0..11).for_each(|n| peer.send(&mut harness, &bid(&format!("n{n}"), KEYS[0])));
+    let open = |name: &str, key| Operation { on_behalf_of: key, ..Operation::open(name, name) };
+    let batch = LedgerBatch { token: 1, operations: vec![open("one", KEYS[0]), open("two", KEYS[1])] };
+    peer.send(&mut harness, &batch);
+    peer.send(&mut harness, &bid("a", KEYS[1]));
+    let mut answers = peer.receive(&mut harness);
+    assert_eq!(reject(&[answers.remove(0)]).code, RejectCode::Busy);
+    let LedgerResults(batch) = answers.remove(10) else { panic!("{answers:?}") };
+    let details: Vec<_> = batch.results.iter().map(|result| result.detail).collect();
+    assert_eq!(details, [Some(RefusalDetail::OverQuota), None]);
+    let last = executions(answers).pop().unwrap();
+    assert_eq!((last.kind, last.on_behalf_of), (ExecutionKind::Accepted, KEYS[1]));
 }

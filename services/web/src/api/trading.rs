@@ -665,6 +665,11 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
         RequestOutcome::EngineRejected { reason, .. } => {
             Err(refusals::of_order(reason, &app.state(), instrument))
         }
+        RequestOutcome::TooOld => {
+            let detail = wire::attachment::TooOld::TEXT;
+            Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail)
+                .with_retry_after(Nanos::SECOND))
+        }
         RequestOutcome::GatewayRejected { reason, retryable: true } => {
             Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason)
                 .with_retry_after(Nanos::SECOND))

@@ -19,6 +19,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use wire::Price;
+use wire::attachment::TooOld;
 use wire::batch::{HistoryId, Operation};
 use wire::event::RejectReason;
 use wire::keys::ActsFor;
@@ -74,6 +75,9 @@ impl OrderReports {
     fn handle(&mut self, report: Report) {
         let (owner, id, outcome) = match report {
             Report::Execution(report) => return self.handle_execution(&report),
+            Report::Rejected(report) if *report.text == *TooOld::TEXT.as_bytes() => {
+                (report.on_behalf_of, report.request_id, RequestOutcome::TooOld)
+            }
             Report::Rejected(report) => (
                 report.on_behalf_of,
                 report.request_id,

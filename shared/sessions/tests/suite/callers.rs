@@ -215,3 +215,18 @@ fn a_flood_of_sessions_does_not_evict_those_of_another_caller() {
     ann.submit(NOW, b"", NEVER);
     assert_eq!(cluster.send(ann.unsent()), Kind::Reply);
 }
+
+#[test]
+fn a_full_window_rejects_every_connection_of_the_greedy_caller_and_no_other_caller() {
+    let mut cluster = Secured::new();
+    // Only a gateway node removes requests from the window, so they stay in it here.
+    cluster.gateway.commands_mut().admission.window.set_flood_limit(Some(4));
+    let mut is_busy = |name: &str| {
+        cluster.log_on(name);
+        let mut close = Vec::new();
+        Head::new(Kind::Close, 0).write(&[], &mut close);
+        cluster.send(&close) == Kind::Busy
+    };
+    assert_eq!(["ann"; 5].map(&mut is_busy), [false, false, false, false, true]);
+    assert_eq!(["bob"; 3].map(&mut is_busy), [false, false, true]);
+}

@@ -9,7 +9,9 @@
 
 use crate::exchange::used_ids::{RequestIds, send_checked};
 use crate::fix::requests::Request;
+use crate::session::shares::member_of;
 use crate::session::{ClientSessions, Out};
+use frontend::RequestClass;
 use wire::Nanos;
 
 /// The number of slots kept free in the window of in-flight commands while cancels are deferred. The client's
@@ -47,10 +49,12 @@ impl ClientSessions {
             return;
         }
         self.record_answers(now, index, false, out);
+        let member = member_of(&self.exchange.accounts, self.clients[index].core.id);
         for (cancel, ids, attached) in self.work.deferred.drain(..) {
             self.commands.attached.set(attached.get());
             send_checked(&mut self.commands, now, cancel, ids, out);
             self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
+            self.commands.admission.add_request(now, member, RequestClass::Cancel);
         }
         let fix = &mut self.clients[index].fix;
         if fix.last_request > fix.last_forwarded {

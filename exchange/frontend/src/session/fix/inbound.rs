@@ -114,6 +114,14 @@ impl ClientSessions {
             let may_send = client.may_send(0, self.commands.admission.committed());
             if !may_send || client.core.held.is_some() {
                 self.send_deferred(now, index, out);
+                // A cancel can wait for long, and reports must not wait with it.
+                let ClientSession { core, fix, .. } = &mut self.clients[index];
+                if may_send
+                    && let Some(connection) = core.connection_id()
+                    && let Some(fix::Output::Transmit(bytes)) = fix.session.poll_transmit()
+                {
+                    out(SessionOutput::Transmit(connection, bytes));
+                }
                 return may_send;
             }
             let (ClientSession { core, fix, .. }, exchange) = (&mut *client, &self.exchange);
@@ -240,7 +248,7 @@ impl ClientSessions {
                 if !request.is_query() && !matches!(request, Request::Ledger(_) | Request::Quote(_)) {
                     self.clients[index].fix.poss_dup.supersede(request.id());
                 }
-                self.check_ids(now, index, request, out);
+                self.admit(now, index, request, out);
             }
             rejection => self.handle_request(now, index, &rejection, RequestIds::Unchecked, out),
         }

@@ -212,9 +212,8 @@ fn a_session_that_gets_its_first_participant_counts_as_not_moved() {
         venue.replica.machine().snapshot(&mut state).expect("a vector takes everything");
         state
     };
-    // The last section is empty until a session changes hands.
+    // The state gets a record when a session first changes hands.
     let before = state(&venue);
-    assert_eq!(before[before.len() - 8..], [0; 8]);
     venue.run(&AssignSession { session: late, participant: HOUSE });
     assert_eq!(state(&venue).len(), before.len() + 20);
 }

@@ -1,4 +1,5 @@
-//! The orders of a program that has died are cancelled, also if its web node has died too.
+//! The orders of a program that has died are cancelled, also if its web node has died too. An order that
+//! waits too long on its way is rejected.
 
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_api::{Exchange, buy, code, exchange};
@@ -115,5 +116,32 @@ fn the_earlier_of_both_deadlines_counts() {
     cluster.cluster.signal("web-1", Signal::STOP).unwrap();
     wait_for_bids(other, &json!([]));
     cluster.cluster.signal("web-1", Signal::CONT).unwrap();
+    cluster.stop();
+}
+
+#[test]
+fn an_order_that_has_waited_for_a_stalled_sequencer_is_rejected_as_too_old() {
+    let Exchange { cluster, traders, _alone } =
+        exchange(1, "[timing]\nfailover = \"5s\"\nmax_order_age = \"1s\"\n");
+    let signal_sequencers = |signal| {
+        for sequencer in cluster.cluster.configuration().nodes_of(cluster::Role::Sequencer) {
+            cluster.cluster.signal(&sequencer.name, signal).unwrap();
+        }
+    };
+    let post = |key: &str| traders[0].request("POST", "/v1/order", Some(key), &buy("10.00", "1").to_string());
+    wait::until("an order is accepted", || post("first").status == 201);
+    // On a slow machine, an order can miss the stall or time out.
+    let rejected = (0..5).map(|attempt| format!("late-{attempt}")).find(|key| {
+        signal_sequencers(Signal::STOP);
+        let response = std::thread::scope(|scope| {
+            let posting = scope.spawn(|| post(key));
+            wait_past(&traders[0], &json!(node::Clock::start().now().0 / 1_000_000 + 1_500));
+            signal_sequencers(Signal::CONT);
+            posting.join().unwrap()
+        });
+        code(&response) == (429, "exchangeBusy") && response.text("detail").starts_with("too old")
+    });
+    let key = rejected.expect("an order is rejected as too old");
+    wait::until("the same request is accepted if it is sent again", || post(&key).status == 201);
     cluster.stop();
 }

@@ -82,9 +82,6 @@ pub(super) const fn is_expiry(reason: CancelReason) -> bool {
     }
 }
 
-/// OrdRejReason (103) of an order that was too old, in all versions.
-pub(super) const STALE_ORDER: u64 = 8;
-
 /// OrdRejReason (103), FIX 4.4.
 pub(super) const fn ord_rej_reason(reason: RejectReason) -> u64 {
     match reason {

@@ -390,12 +390,10 @@ impl Report<'_> {
             _ => None,
         };
         let explain = |f: &mut Fields<'_>| {
-            if self.is_too_old() {
-                f.u64(tags::ORD_REJ_REASON, codes::STALE_ORDER);
-                return f.str(tags::TEXT, TooOld::TEXT);
-            }
             f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
             let text = match &by_gateway {
+                // The code stays 0, because the dictionaries that brokers already have lack 8 (stale order).
+                _ if self.is_too_old() => TooOld::TEXT,
                 Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
                     &by_gateway.text
                 }

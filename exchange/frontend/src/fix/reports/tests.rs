@@ -429,7 +429,7 @@ fn the_rejection_of_an_old_order_or_replace_says_that_it_did_not_execute() {
     for version in Version::ALL {
         let mut session = TestSession::new(version);
         let report = session.report_with(&rejected, false, mark.get());
-        assert!(report.contains("|103=8|58=too old: ") && report.contains("did not execute"), "{report}");
+        assert!(report.contains("|103=0|58=too old: ") && report.contains("did not execute"), "{report}");
         let report = session.report_with(&not_replaced, false, mark.get());
         assert!(report.contains("|39=0|") && report.contains("|102=2|58=too old: "), "{report}");
     }

@@ -19,10 +19,12 @@ use zeroize::Zeroizing;
 
 pub use secrets::CredentialsError;
 
-/// Upper bounds on the Argon2 memory and passes. Checks run one at a time, so an expensive hash delays other
-/// logons.
+/// Upper bounds on the Argon2 memory and passes. Slow checks run one at a time, so an expensive hash delays
+/// other logons.
 const MAX_MEMORY_KIB: u32 = 256 << 10;
 const MAX_PASSES: u32 = 16;
+/// A check is quick if its memory times its passes is at most this.
+const MAX_QUICK_KIB: u32 = 1 << 10;
 /// Allowed lengths of a password, in bytes.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
 
@@ -94,17 +96,34 @@ impl CredentialStore {
         self.hashes.binary_search_by(|(known, _)| known.as_bytes().cmp(comp_id))
     }
 
-    /// Checks a password, which takes tens of milliseconds. An unknown CompID is checked against the hash of
+    /// The index of the hash against which a CompID's password is checked.
+    fn hash_for(&self, comp_id: &[u8]) -> usize {
+        self.find(comp_id).unwrap_or_else(|_| {
+            let mut hasher = rustc_hash::FxHasher::default();
+            hasher.write(comp_id);
+            usize::try_from(hasher.finish() % self.hashes.len() as u64).unwrap_or_default()
+        })
+    }
+
+    /// Whether checking this CompID's password takes much longer than checking a random one.
+    #[must_use]
+    pub fn is_slow(&self, comp_id: &[u8]) -> bool {
+        let params = Params::try_from(&self.hashes[self.hash_for(comp_id)].1.password_hash());
+        !params.is_ok_and(|params| params.m_cost() * params.t_cost() <= MAX_QUICK_KIB)
+    }
+
+    /// The number of CompIDs whose passwords are [slow](Self::is_slow) to check.
+    #[must_use]
+    pub fn count_slow(&self) -> usize {
+        self.hashes.iter().filter(|(comp_id, _)| self.is_slow(comp_id.as_bytes())).count()
+    }
+
+    /// Checks a password, which can take tens of milliseconds. An unknown CompID is checked against the hash of
     /// another, deterministically chosen CompID, so that timing does not reveal which CompIDs exist.
     #[must_use]
     pub fn verify(&self, credentials: &LogonCredentials) -> PasswordVerdict {
         let found = self.find(&credentials.comp_id);
-        let at = found.unwrap_or_else(|_| {
-            let mut hasher = rustc_hash::FxHasher::default();
-            hasher.write(&credentials.comp_id);
-            usize::try_from(hasher.finish() % self.hashes.len() as u64).unwrap_or_default()
-        });
-        let hash = self.hashes[at].1.password_hash();
+        let hash = self.hashes[self.hash_for(&credentials.comp_id)].1.password_hash();
         let fits = Argon2::default().verify_password(credentials.password.expose(), &hash).is_ok();
         let named = credentials.username.as_ref().is_none_or(|name| name.expose() == credentials.comp_id);
         match found {

@@ -65,6 +65,11 @@ pub enum PasswordVerdict {
 pub trait PasswordVerifier {
     /// Whether another check can be submitted now.
     fn has_room(&self) -> bool;
+    /// Whether that holds for this CompID too. Slow checks have a limit of their own, so that they do not hold up
+    /// quick ones.
+    fn has_room_for(&self, _comp_id: &[u8]) -> bool {
+        true
+    }
     /// Submits a check. Results come later, in any order.
     fn submit(&mut self, check: PasswordCheck);
     /// Returns the next result.

@@ -1,4 +1,5 @@
-//! The thread that checks passwords, and reads their file again when it changes.
+//! The threads that check passwords. The first one also reads their file again when it changes. It passes slow
+//! checks on to the second, so that clients with random passwords never wait for those with chosen ones.
 
 use crate::credentials::{CredentialStore, CredentialsError};
 use crate::{PasswordCheck, PasswordVerdict, PasswordVerifier};
@@ -6,10 +7,12 @@ use frontend::ConnectionId;
 use node::process::spawn_essential;
 use node::{Shutdown, Started};
 use secrets::{CHECK_INTERVAL, WatchedFiles};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
 
-/// The maximum number of checks submitted to the thread at once. Further checks wait in the node's queue.
+/// The maximum number of quick checks that are submitted at once, and of slow ones. Further checks wait in the node's queue.
 const MAX_SUBMITTED: usize = 4;
 
 /// A node's handle to the thread that checks passwords.
@@ -19,6 +22,23 @@ pub struct PasswordThread {
     verdicts: Receiver<(ConnectionId, PasswordVerdict)>,
     /// The number of submitted checks whose result has not been collected.
     submitted: usize,
+    /// Those of them that are slow.
+    slow: BTreeSet<ConnectionId>,
+    credentials: SharedCredentials,
+}
+
+/// The credentials in force.
+#[derive(Clone, Debug)]
+struct SharedCredentials(Arc<Mutex<Arc<CredentialStore>>>);
+
+impl SharedCredentials {
+    fn get(&self) -> Arc<CredentialStore> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn set(&self, credentials: CredentialStore) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
+    }
 }
 
 impl PasswordThread {
@@ -31,7 +51,7 @@ impl PasswordThread {
         file: &Path,
         sessions: Option<Vec<String>>,
         started: &Started,
-        wake: impl Fn() + Send + 'static,
+        wake: impl Fn() + Send + Sync + 'static,
     ) -> anyhow::Result<Self> {
         let mut watched = WatchedCredentials::open(file.to_owned(), sessions)?;
         watched.changes = watched.changes.reload_on_sighup()?;
@@ -39,46 +59,65 @@ impl PasswordThread {
             .sessions
             .iter()
             .flatten()
-            .filter(|comp_id| !watched.credentials.knows(comp_id))
+            .filter(|comp_id| !watched.credentials.get().knows(comp_id))
             .map(String::as_str)
             .collect();
         if !without.is_empty() {
             let (count, some) = (without.len(), without[..without.len().min(8)].join(", "));
             tracing::warn!(count, some, "sessions without a credential cannot log on");
         }
-        tracing::info!(file = %file.display(), sessions = watched.credentials.count(), "a Logon needs its password");
+        tracing::info!(file = %file.display(), sessions = watched.credentials.get().count(), "a Logon needs its password");
         Self::start(watched, wake, &started.shutdown)
     }
 
     fn start(
         file: WatchedCredentials,
-        wake: impl Fn() + Send + 'static,
+        wake: impl Fn() + Send + Sync + 'static,
         shutdown: &Shutdown,
     ) -> anyhow::Result<Self> {
-        let (checks, receiver) = sync_channel(MAX_SUBMITTED);
+        let (checks, receiver) = sync_channel(2 * MAX_SUBMITTED);
         let (sender, verdicts) = channel();
-        // Spawn the thread as essential, so that the process exits if it dies. No client could log on without
-        // it.
-        spawn_essential("passwords", shutdown, move |_| check_passwords(file, &receiver, &sender, &wake))?;
-        Ok(Self { checks, verdicts, submitted: 0 })
+        let (pass_on, slow_checks) = channel();
+        let credentials = file.credentials.clone();
+        let store = credentials.clone();
+        let verify = Arc::new(move |PasswordCheck { connection, credentials }| {
+            // The send fails only if the node has ended.
+            _ = sender.send((connection, store.get().verify(&credentials)));
+            wake();
+        });
+        let verify_slow = Arc::clone(&verify);
+        // Spawn the threads as essential, so that the process exits if one dies. No client could log on without
+        // them.
+        spawn_essential("slow-passwords", shutdown, move |_| slow_checks.iter().for_each(&*verify_slow))?;
+        spawn_essential("passwords", shutdown, move |_| {
+            check_passwords(file, &receiver, &pass_on, &*verify)
+        })?;
+        Ok(Self { checks, verdicts, submitted: 0, slow: BTreeSet::new(), credentials })
     }
 }
 
 impl PasswordVerifier for PasswordThread {
     fn has_room(&self) -> bool {
-        self.submitted < MAX_SUBMITTED
+        self.submitted - self.slow.len() < MAX_SUBMITTED
+    }
+
+    fn has_room_for(&self, comp_id: &[u8]) -> bool {
+        self.slow.len() < MAX_SUBMITTED || !self.credentials.get().is_slow(comp_id)
     }
 
     fn submit(&mut self, check: PasswordCheck) {
+        let slow = self.credentials.get().is_slow(&check.credentials.comp_id).then_some(check.connection);
         // This fails only when the thread has ended, and then the process ends too.
         if self.checks.try_send(check).is_ok() {
             self.submitted += 1;
+            self.slow.extend(slow);
         }
     }
 
     fn poll(&mut self) -> Option<(ConnectionId, PasswordVerdict)> {
         let verdict = self.verdicts.try_recv().ok()?;
         self.submitted -= 1;
+        self.slow.remove(&verdict.0);
         Some(verdict)
     }
 }
@@ -86,8 +125,8 @@ impl PasswordVerifier for PasswordThread {
 fn check_passwords(
     mut file: WatchedCredentials,
     checks: &Receiver<PasswordCheck>,
-    verdicts: &Sender<(ConnectionId, PasswordVerdict)>,
-    wake: &dyn Fn(),
+    slow_checks: &Sender<PasswordCheck>,
+    verify: &dyn Fn(PasswordCheck),
 ) {
     loop {
         let check = match checks.recv_timeout(CHECK_INTERVAL) {
@@ -96,11 +135,12 @@ fn check_passwords(
             Err(RecvTimeoutError::Disconnected) => return,
         };
         file.refresh();
-        let Some(PasswordCheck { connection, credentials }) = check else { continue };
-        if verdicts.send((connection, file.credentials.verify(&credentials))).is_err() {
+        let Some(check) = check else { continue };
+        if !file.credentials.get().is_slow(&check.credentials.comp_id) {
+            verify(check);
+        } else if slow_checks.send(check).is_err() {
             return;
         }
-        wake();
     }
 }
 
@@ -109,7 +149,7 @@ struct WatchedCredentials {
     path: PathBuf,
     /// The CompIDs that the file may name, or `None` for any.
     sessions: Option<Vec<String>>,
-    credentials: CredentialStore,
+    credentials: SharedCredentials,
     changes: WatchedFiles,
 }
 
@@ -120,7 +160,8 @@ impl WatchedCredentials {
     /// The file is rejected.
     fn open(path: PathBuf, sessions: Option<Vec<String>>) -> Result<Self, CredentialsError> {
         let changes = WatchedFiles::new(vec![path.clone()]);
-        let credentials = CredentialStore::read(&path, sessions.as_deref())?;
+        let credentials = Arc::new(CredentialStore::read(&path, sessions.as_deref())?);
+        let credentials = SharedCredentials(Arc::new(Mutex::new(credentials)));
         Ok(Self { path, sessions, credentials, changes })
     }
 
@@ -134,10 +175,10 @@ impl WatchedCredentials {
         node::health::current().set_reload_failing("credentials", loaded.is_err());
         match loaded {
             Ok(credentials) => {
-                let changed = credentials.count_changes(&self.credentials);
+                let changed = credentials.count_changes(&self.credentials.get());
                 let outcome = if changed == 0 { "nothing has changed" } else { "they have changed" };
                 tracing::info!(file = %self.path.display(), sessions = credentials.count(), changed, "the credentials were read again: {outcome}");
-                self.credentials = credentials;
+                self.credentials.set(credentials);
             }
             Err(error) => tracing::error!("{error}; the credentials that were read before stay in force"),
         }
@@ -166,6 +207,25 @@ mod tests {
     fn sent(password: &str) -> LogonCredentials {
         let password = Secret::new(password.as_bytes());
         LogonCredentials { comp_id: b"CLIENT1".to_vec(), username: None, password }
+    }
+
+    #[test]
+    fn slow_checks_leave_room_for_quick_ones() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("credentials.toml");
+        let secret = Secret::new(b"a password");
+        let slow = line("CLIENT1", &secret, HashingCost { memory_kib: 2_048, passes: 1 }).unwrap();
+        std::fs::write(&path, slow + &line("CLIENT2", &secret, HashingCost::LIGHT).unwrap()).unwrap();
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
+        let file = WatchedCredentials::open(path, None).unwrap();
+        let mut thread = PasswordThread::start(file, || {}, &Shutdown::default()).unwrap();
+        for connection in (0..MAX_SUBMITTED as u64).map(ConnectionId) {
+            assert!(thread.has_room() && thread.has_room_for(b"CLIENT1"));
+            thread.submit(PasswordCheck { connection, credentials: sent("a password") });
+        }
+        assert!(!thread.has_room_for(b"CLIENT1"));
+        assert!(thread.has_room() && thread.has_room_for(b"CLIENT2"));
+        assert!(thread.verdicts.iter().take(MAX_SUBMITTED).all(|(_, it)| it == PasswordVerdict::Passed));
     }
 
     #[test]

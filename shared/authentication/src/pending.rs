@@ -54,6 +54,8 @@ pub struct PendingLogons<P: LogonProtocol> {
     connections: BTreeMap<ConnectionId, PendingLogon>,
     /// Connections whose password waits to be checked, in the order of their Logons.
     queue: VecDeque<ConnectionId>,
+    /// Queued connections whose slow check had to wait.
+    passed_over: VecDeque<ConnectionId>,
     /// Password checks in progress. They are tracked apart from `connections`, so that a wrong password
     /// counts towards throttling even if the client has disconnected.
     submitted: BTreeMap<ConnectionId, SubmittedCheck>,
@@ -119,6 +121,7 @@ impl<P: LogonProtocol> PendingLogons<P> {
             logged_passwords: BTreeMap::new(),
             connections: BTreeMap::new(),
             queue: VecDeque::new(),
+            passed_over: VecDeque::new(),
             submitted: BTreeMap::new(),
             rejected: Vec::new(),
             throttle: LoginThrottle::new(limits.throttle),
@@ -230,8 +233,26 @@ impl<P: LogonProtocol> PendingLogons<P> {
 
     /// Returns the next password to be checked.
     pub fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
+        self.poll_password_check_if(now, |_| true)
+    }
+
+    /// Returns the next password to be checked whose CompID `has_room`. The others keep their order.
+    pub fn poll_password_check_if(
+        &mut self,
+        now: Nanos,
+        has_room: impl Fn(&[u8]) -> bool,
+    ) -> Option<PasswordCheck> {
         loop {
-            let connection = self.queue.pop_front()?;
+            let must_wait = |connection: &ConnectionId| {
+                let state = self.connections.get(connection).map(|pending| &pending.state);
+                matches!(state, Some(LogonState::Queued(credentials)) if !has_room(&credentials.comp_id))
+            };
+            let has_turn = self.passed_over.front().is_some_and(|connection| !must_wait(connection));
+            let connection = if has_turn { self.passed_over.pop_front() } else { self.queue.pop_front() }?;
+            if must_wait(&connection) {
+                self.passed_over.push_back(connection);
+                continue;
+            }
             let Some(pending) = self.connections.get_mut(&connection) else { continue };
             let address = pending.address;
             let LogonState::Queued(credentials) = std::mem::replace(&mut pending.state, LogonState::Checking)

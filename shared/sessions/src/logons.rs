@@ -89,7 +89,7 @@ impl Logons {
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<(ConnectionId, LogonDecision)> {
         let verifier = self.verifier.as_mut()?;
         while verifier.has_room()
-            && let Some(check) = self.pending.poll_password_check(now)
+            && let Some(check) = self.pending.poll_password_check_if(now, |name| verifier.has_room_for(name))
         {
             verifier.submit(check);
         }

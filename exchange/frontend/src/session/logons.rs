@@ -8,7 +8,7 @@ use crate::session::core::ClientConnection;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
 use LogonObstacle::{Lasting, Temporary};
 use authentication::{
-    IdentifiedConnection, LogonDecision, PasswordCheck, PasswordVerdict, PendingLogonLimits,
+    IdentifiedConnection, LogonDecision, PasswordCheck, PasswordVerdict, PasswordVerifier, PendingLogonLimits,
 };
 use frontend::ConnectionRejection;
 use std::collections::BTreeMap;
@@ -88,6 +88,15 @@ impl ClientSessions {
     /// Returns the next password to be checked.
     pub fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
         self.logons.pending.poll_password_check(now)
+    }
+
+    /// Returns the next password to be checked for which `verifier` has room.
+    pub(crate) fn poll_password_check_for(
+        &mut self,
+        now: Nanos,
+        verifier: &dyn PasswordVerifier,
+    ) -> Option<PasswordCheck> {
+        self.logons.pending.poll_password_check_if(now, |comp_id| verifier.has_room_for(comp_id))
     }
 
     /// Handles the result of a password check.

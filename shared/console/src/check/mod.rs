@@ -5,6 +5,7 @@ mod network;
 
 pub use exposure::print_exposure;
 
+use authentication::credentials::CredentialStore;
 use cluster::Schema;
 use node::Configuration;
 use node::configuration::Durability;
@@ -54,6 +55,16 @@ fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::i
             out,
             "warning: backup.to is {}, and this host has no such directory. Supervisors do not create it",
             schedule.to
+        )?;
+    }
+    // The file may exist only on the gateways' hosts, and a gateway reports what is wrong with it.
+    let credentials =
+        configuration.fix.credentials.as_ref().and_then(|file| CredentialStore::read(file, None).ok());
+    if let Some(count @ 1..) = credentials.map(|credentials| credentials.count_slow()) {
+        writeln!(
+            out,
+            "warning: fix.credentials has {count} chosen passwords. A gateway checks about ten of them a second, so after a failover \
+             those clients wait for each other. Passwords from `credential --random` take about a millisecond"
         )?;
     }
     if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {

@@ -22,7 +22,8 @@ use wire::{InstrumentId, Nanos};
 
 /// The timeout for connecting, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The backoff after a connection attempt that did not complete a logon.
+/// The backoff after the second connection attempt in a row that did not complete a logon. The first may have gone
+/// to the gateway that has just failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Rate-limits the warning about failed connection attempts, which repeats after this many failures.
 const LOG_EVERY_FAILURES: u32 = 100;
@@ -184,7 +185,7 @@ impl<F: FnMut(Report)> Driver<F> {
     async fn run(mut self, gateways: impl Connector) {
         let (mut failures, mut buffer) = (0, vec![0; READ_BYTES]);
         for attempt in 0.. {
-            let pause = if failures == 0 { Duration::ZERO } else { RETRY_PAUSE };
+            let pause = if failures <= 1 { Duration::ZERO } else { RETRY_PAUSE };
             let connecting = timeout(pause + CONNECT_TIMEOUT, after(pause, gateways.connect(attempt)));
             let why = match self.meanwhile(connecting).await {
                 None => return,

@@ -176,7 +176,8 @@ impl FixClient {
             if failed_attempts % LOG_EVERY_FAILURES == 0 {
                 tracing::warn!(session = %self.config.comp_id, %gateway, %why, "not logged on; retrying with one gateway after another");
             }
-            if !was_up {
+            // The first failed attempt may have gone to another gateway on the host that has just failed.
+            if failed_attempts > 1 {
                 sleep(RECONNECT_PAUSE).await;
             }
         }

@@ -3,6 +3,7 @@
 
 use crate::exchange::beginning::{self, RestoredState};
 use crate::io::used_ids::{self, IdIndexWriter};
+use crate::session::RECENT_EVENT_BYTES;
 use crate::{ClientSessions, PasswordThread, PasswordVerifier, SessionsConfig, UsedIdIndex};
 use anyhow::Context;
 use archive::{FetchedReports, SnapshotMetadata};
@@ -46,8 +47,9 @@ impl ExchangeFrontend {
         let fix = &configuration.fix;
         let (used_ids, id_index) = used_ids::start(started, commit_gate)
             .context("cannot start the thread for used client order ids")?;
-        let mut gateway =
-            Self::new(&SessionsConfig::of(configuration, node)).with_used_ids(Box::new(used_ids));
+        let mut gateway = Self::new(&SessionsConfig::of(configuration, node))
+            .with_used_ids(Box::new(used_ids))
+            .with_recent_events(RECENT_EVENT_BYTES);
         gateway.id_index = Some(id_index);
         if let Some(file) = &fix.credentials {
             let waker = Arc::clone(&gateway.waker);
@@ -82,6 +84,14 @@ impl ExchangeFrontend {
     #[must_use]
     pub fn with_used_ids(mut self, index: Box<dyn UsedIdIndex>) -> Self {
         self.sessions.set_used_ids(index);
+        self
+    }
+
+    /// Keeps up to this many bytes of events for clients that move here from another gateway. Otherwise all missed
+    /// reports are fetched from the loggers.
+    #[must_use]
+    pub fn with_recent_events(mut self, bytes: usize) -> Self {
+        self.sessions.cache_recent_events(bytes);
         self
     }
 
@@ -157,7 +167,7 @@ impl Frontend for ExchangeFrontend {
                 work += 1;
             }
             while verifier.has_room()
-                && let Some(check) = sessions.poll_password_check(now)
+                && let Some(check) = sessions.poll_password_check_for(now, &**verifier)
             {
                 verifier.submit(check);
                 work += 1;

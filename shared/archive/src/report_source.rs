@@ -4,9 +4,9 @@ use crate::history_client::{ClientError, HistoryClient};
 use crate::history_server::MAX_SESSIONS;
 use journal::ReportRange;
 use seal::Peer;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use wire::{NodeId, Outbound, SessionId, prelude};
@@ -16,7 +16,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// The connections are closed after this long without a request. Until then, each logger remembers where the
 /// sessions' last ranges ended, and reads on from there.
 const KEEP_CONNECTIONS: Duration = Duration::from_secs(2);
-/// The delay before a failed request is retried at the next logger.
+/// If a logger has not replied within this time, the next one is asked too.
+const PATIENCE: Duration = Duration::from_millis(5);
+/// The delay before a logger that could not supply the reports is asked again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 /// One message is logged per this many consecutive failures.
 const FAILURES_PER_WARNING: u32 = 1_000;
@@ -65,21 +67,30 @@ pub struct ReportFetcher {
 }
 
 impl ReportFetcher {
-    /// Starts the thread. It ends when this is dropped.
+    /// Starts the threads. They end when this is dropped.
     ///
     /// # Errors
-    /// The thread cannot be started.
+    /// A thread cannot be started.
     pub fn start(loggers: Vec<(NodeId, Peer)>) -> std::io::Result<Self> {
         let (requests, wanted) = channel();
         let (finds, found) = channel();
         let allowed = Arc::default();
+        let (reply, replies) = channel();
+        let mut lines = Vec::new();
+        for (logger, (id, peer)) in loggers.into_iter().enumerate() {
+            let ((batches, asked), reply) = (channel(), reply.clone());
+            let serve = move || serve_line(logger, peer, &asked, &reply);
+            std::thread::Builder::new().name("recall-line".to_owned()).spawn(serve)?;
+            lines.push(LoggerLine { id, batches, is_busy: false });
+        }
         let thread = ReportThread {
-            loggers,
+            lines,
             allowed: Arc::clone(&allowed),
             wanted,
             finds,
             waiting: VecDeque::new(),
-            connections: BTreeMap::new(),
+            replies,
+            preferred: 0,
         };
         std::thread::Builder::new().name("recall".to_owned()).spawn(move || thread.run())?;
         Ok(Self { allowed, requests, found })
@@ -103,64 +114,77 @@ impl ReportSource for ReportFetcher {
 
 /// The state of the background thread that serves a `ReportFetcher`.
 struct ReportThread {
-    loggers: Vec<(NodeId, Peer)>,
+    lines: Vec<LoggerLine>,
     allowed: Arc<Mutex<Vec<NodeId>>>,
     wanted: Receiver<(ReportRange, Outbound)>,
     finds: Sender<FetchedReports>,
     waiting: VecDeque<(ReportRange, Outbound)>,
-    /// The open connections, by index in `loggers`.
-    connections: BTreeMap<usize, HistoryClient>,
+    replies: Receiver<Reply>,
+    /// The logger that has supplied the last batch. It is asked first, because it is known to be alive.
+    preferred: usize,
+}
+
+/// The handle to a thread that talks to one logger. A frozen logger thus blocks nothing but its own thread.
+struct LoggerLine {
+    id: NodeId,
+    batches: Sender<Arc<Batch>>,
+    is_busy: bool,
+}
+
+/// Requests with at most one for each session.
+type Batch = Vec<(ReportRange, Outbound)>;
+
+struct Reply {
+    logger: usize,
+    batch: Arc<Batch>,
+    /// `None` if the logger's journal does not reach far enough yet.
+    events: Result<Option<Vec<u8>>, ClientError>,
+}
+
+/// Fetches each batch from one logger, until the `ReportThread` ends.
+fn serve_line(logger: usize, peer: Peer, batches: &Receiver<Arc<Batch>>, replies: &Sender<Reply>) {
+    let mut connection: Option<HistoryClient> = None;
+    loop {
+        let next = batches.recv_timeout(KEEP_CONNECTIONS).or_else(|_| {
+            connection = None;
+            batches.recv()
+        });
+        let Ok(batch) = next else { return };
+        let upto = batch.iter().map(|(_, upto)| *upto).max().unwrap_or_default();
+        let wanted: Vec<ReportRange> = batch.iter().map(|(reports, _)| *reports).collect();
+        let fetch = |mut client: HistoryClient| Ok((client.fetch_reports(upto, &wanted)?, client));
+        // Reports that no logger sends count as lost, so do not rely on a connection that may have ended.
+        let kept = connection.take().map(fetch).filter(Result::is_ok);
+        let fetched = kept.unwrap_or_else(|| HistoryClient::connect(peer, CONNECT_TIMEOUT).and_then(fetch));
+        let events = fetched.map(|(events, client)| {
+            connection = Some(client);
+            events
+        });
+        if replies.send(Reply { logger, batch, events }).is_err() {
+            return;
+        }
+    }
 }
 
 impl ReportThread {
     /// Serves requests until the `ReportFetcher` is dropped. Requests are batched, because thousands of
     /// clients may reconnect at once after a gateway fails.
     fn run(mut self) {
-        let (mut logger, mut fruitless) = (0, 0_u32);
         loop {
             if self.waiting.is_empty() {
-                let next = self.wanted.recv_timeout(KEEP_CONNECTIONS).or_else(|_| {
-                    self.connections.clear();
-                    self.wanted.recv()
-                });
-                let Ok(ask) = next else { return };
+                let Ok(ask) = self.wanted.recv() else { return };
                 self.waiting.push_back(ask);
             }
             self.waiting.extend(self.wanted.try_iter());
-            let batch = self.batch();
-            match self.fetch(logger, &batch) {
-                Ok(Some(found)) => {
-                    fruitless = 0;
-                    let found = self.complete(logger, &batch, found);
-                    if self.hand_over(&batch, &found).is_err() {
-                        return;
-                    }
-                }
-                late_or_gone => {
-                    fruitless += 1;
-                    if fruitless.is_multiple_of(FAILURES_PER_WARNING) {
-                        let (sessions, error) =
-                            (batch.len(), late_or_gone.err().map(|error| error.to_string()));
-                        tracing::error!(
-                            sessions,
-                            error,
-                            "no logger sends the reports that clients have missed; retrying while they wait"
-                        );
-                    }
-                    self.waiting.extend(batch);
-                    logger = (logger + 1) % self.loggers.len().max(1);
-                    match self.wanted.recv_timeout(RETRY_INTERVAL) {
-                        Ok(ask) => self.waiting.push_back(ask),
-                        Err(std::sync::mpsc::RecvTimeoutError::Timeout) => {}
-                        Err(std::sync::mpsc::RecvTimeoutError::Disconnected) => return,
-                    }
-                }
+            let batch = Arc::new(self.batch());
+            if self.fetch(&batch).is_none_or(|found| self.hand_over(&batch, &found).is_err()) {
+                return;
             }
         }
     }
 
     /// The next requests, at most one for each session.
-    fn batch(&mut self) -> Vec<(ReportRange, Outbound)> {
+    fn batch(&mut self) -> Batch {
         let mut batch: BTreeMap<SessionId, (ReportRange, Outbound)> = BTreeMap::new();
         let mut later = VecDeque::new();
         for ask in self.waiting.drain(..) {
@@ -174,36 +198,56 @@ impl ReportThread {
         batch.into_values().collect()
     }
 
-    fn fetch(
-        &mut self,
-        logger: usize,
-        batch: &[(ReportRange, Outbound)],
-    ) -> Result<Option<Vec<u8>>, ClientError> {
-        let is_allowed = |id| self.allowed.lock().unwrap_or_else(PoisonError::into_inner).contains(id);
-        let Some((_, peer)) = self.loggers.get(logger).filter(|(id, _)| is_allowed(id)) else {
-            return Ok(None);
-        };
-        let upto = batch.iter().map(|(_, upto)| *upto).max().unwrap_or_default();
-        let wanted: Vec<ReportRange> = batch.iter().map(|(reports, _)| *reports).collect();
-        let kept = self.connections.remove(&logger);
-        let mut client = kept.map_or_else(|| HistoryClient::connect(*peer, CONNECT_TIMEOUT), Ok)?;
-        let found = client.fetch_reports(upto, &wanted)?;
-        self.connections.insert(logger, client);
-        Ok(found)
-    }
-
-    /// Asks the other loggers if the response of logger `asked` lacks events, and returns the fullest
-    /// response. One journal may begin later than the others, or have a damaged event.
-    fn complete(&mut self, asked: usize, batch: &[(ReportRange, Outbound)], found: Vec<u8>) -> Vec<u8> {
-        let wanted = batch.iter().map(|(range, _)| range.upto.0.saturating_sub(range.behind.0) as usize);
-        if events(&found).count() >= wanted.sum() {
-            return found;
+    /// Asks the loggers in turn, without waiting long for any, until one sends all events. If a response lacks
+    /// events, returns the fullest one once every logger has replied: one journal may begin later than the others,
+    /// or have a damaged event. Returns `None` if the `ReportFetcher` was dropped.
+    fn fetch(&mut self, batch: &Arc<Batch>) -> Option<Vec<u8>> {
+        let wanted: usize = batch.iter().map(|(it, _)| it.upto.0.saturating_sub(it.behind.0) as usize).sum();
+        let (mut next, mut fruitless, mut last_error) = (self.preferred, 0_u32, None);
+        let (mut replied, mut fullest) = (BTreeSet::new(), None::<Vec<u8>>);
+        loop {
+            let allowed = self.allowed.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let turns = (0..self.lines.len()).map(|turn| (next + turn) % self.lines.len());
+            let mut open: Vec<_> = turns.filter(|at| allowed.contains(&self.lines[*at].id)).collect();
+            let is_repeat = open.iter().all(|at| replied.contains(at) || self.lines[*at].is_busy);
+            open.retain(|at| fullest.is_none() || !replied.contains(at));
+            if open.is_empty() && fullest.is_some() {
+                return fullest;
+            }
+            if is_repeat {
+                match self.wanted.recv_timeout(RETRY_INTERVAL) {
+                    Err(RecvTimeoutError::Disconnected) => return None,
+                    ask => self.waiting.extend(ask.ok()),
+                }
+                fruitless += 1;
+                if fruitless.is_multiple_of(FAILURES_PER_WARNING) {
+                    let (sessions, error) = (batch.len(), last_error.take());
+                    tracing::error!(
+                        sessions,
+                        error,
+                        "no logger sends the reports that clients have missed; retrying while they wait"
+                    );
+                }
+            }
+            if let Some(&at) = open.iter().find(|at| !self.lines[**at].is_busy) {
+                self.lines[at].is_busy = self.lines[at].batches.send(Arc::clone(batch)).is_ok();
+                next = at + 1;
+            }
+            let Ok(reply) = self.replies.recv_timeout(PATIENCE) else { continue };
+            self.lines[reply.logger].is_busy = false;
+            if !Arc::ptr_eq(&reply.batch, batch) {
+                continue;
+            }
+            replied.insert(reply.logger);
+            match reply.events {
+                Ok(Some(found)) if events(&found).count() >= wanted => {
+                    self.preferred = reply.logger;
+                    return Some(found);
+                }
+                Ok(found) => fullest = fullest.into_iter().chain(found).max_by_key(Vec::len),
+                Err(error) => last_error = Some(error.to_string()),
+            }
         }
-        // Reports that no logger sends count as lost, so do not rely on a connection that may have ended.
-        self.connections.retain(|logger, _| *logger == asked);
-        let others = (0..self.loggers.len()).filter(|logger| *logger != asked);
-        let responses = others.filter_map(|logger| self.fetch(logger, batch).ok()?);
-        responses.fold(found, |best, other| if other.len() > best.len() { other } else { best })
     }
 
     /// Splits the fetched events by session and sends them to the node. Fails if the `ReportFetcher` was

@@ -6,6 +6,7 @@
 
 use crate::session::delivery::{DeliveryMarks, ReportDelivery};
 use crate::session::held::HeldRequest;
+use crate::session::recent_events::LatestEntry;
 use crate::session::undelivered::UndeliveredAnswers;
 use crate::session::{ClientConfig, ConnectionId};
 use calendar::{SessionSchedule, SessionState};
@@ -32,6 +33,7 @@ pub(crate) struct SessionCore {
     pub(crate) ownership: Ownership,
     pub(crate) delivery: ReportDelivery,
     pub(crate) marks: DeliveryMarks,
+    pub(crate) latest_cached: LatestEntry,
     /// The attachments to send with the most recent request.
     pub(crate) attached: AttachmentBuffer,
     /// The most recent request, if it is waiting for the used-id index or for the budget of cancels.
@@ -201,6 +203,7 @@ impl SessionCore {
             ownership: Ownership::default(),
             delivery: ReportDelivery::new(client.session),
             marks: DeliveryMarks::default(),
+            latest_cached: LatestEntry::default(),
             attached: AttachmentBuffer::default(),
             held: None,
         }

@@ -101,6 +101,7 @@ impl ClientSessions {
         // Keep the connections that have not logged on yet, since they do not depend on the discarded state.
         self.logons = former.logons;
         (self.shed, self.own_reports) = (former.shed, former.own_reports);
+        self.recent_events.capacity = former.recent_events.capacity;
         self.used_ids = former.used_ids;
         self.used_ids.set_known_owners(Seq(0));
     }
@@ -128,7 +129,13 @@ impl ClientSessions {
         self.note_slice(now, event);
         let index = self.clients.by_session.get(&header.recipient()).copied();
         if let Some(index) = index {
-            self.clients[index].core.delivery.note_event(event.cause().seq, header.report);
+            let core = &mut self.clients[index].core;
+            core.delivery.note_event(event.cause().seq, header.report);
+            if core.ownership.is_owned {
+                core.latest_cached.skip(header.report);
+            } else {
+                self.recent_events.push(&mut core.latest_cached, event);
+            }
         }
         // Fast path: most events only report on orders and transfers of other gateways' clients, and need not
         // be decoded.
@@ -227,8 +234,11 @@ impl ClientSessions {
         Ok(())
     }
 
-    /// Passes a cluster control message to the used-id index.
+    /// Passes a cluster control message to the used-id index and the cache of recent events.
     pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        if let cluster::Message::Disputes(disputes) = message {
+            self.recent_events.handle_disputes(disputes);
+        }
         self.used_ids.handle_control(now, from, message);
     }
 

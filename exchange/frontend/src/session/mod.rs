@@ -34,6 +34,7 @@ mod held;
 mod logons;
 mod logouts;
 mod quotas;
+mod recent_events;
 mod requests;
 mod shares;
 mod slices;
@@ -59,6 +60,7 @@ use logons::Logons;
 use node::Configuration;
 use node::configuration::SessionLimits;
 use quotas::Quotas;
+pub(crate) use recent_events::RECENT_EVENT_BYTES;
 use std::sync::Arc;
 use subscriptions::PhaseSubscriptions;
 use wire::command::CancelOnDisconnect;
@@ -125,6 +127,7 @@ pub struct ClientSessions {
     customers: CustomerQuotas,
     subscriptions: PhaseSubscriptions,
     used_ids: UsedIds,
+    recent_events: recent_events::RecentEvents,
     shed: ShedOrders,
     /// The number of reports that the gateway has generated itself. Used to give each a unique id.
     own_reports: u64,
@@ -146,6 +149,7 @@ impl ClientSessions {
             customers: CustomerQuotas::default(),
             subscriptions: PhaseSubscriptions::default(),
             used_ids: UsedIds::default(),
+            recent_events: recent_events::RecentEvents::default(),
             shed: ShedOrders::default(),
             own_reports: 0,
         };
@@ -154,6 +158,11 @@ impl ClientSessions {
             sessions.add_session(client, session.map(|session| session.participant));
         }
         sessions
+    }
+
+    /// Sets the size of the cache of other gateways' events, in bytes.
+    pub(crate) fn cache_recent_events(&mut self, bytes: usize) {
+        self.recent_events.capacity = bytes;
     }
 
     /// Sets the index in which request ids are looked up.
@@ -304,12 +313,12 @@ impl ClientSessions {
         work += self.send_queued_logons(now, out);
         work += self.ask_about_poss_dups(now, out);
         self.send_queued_logouts(now, out);
-        work + self.fetch_missing_events(out)
+        work + self.fetch_missing_events(now, out)
     }
 
-    /// Issues the queued fetches of missed events. A fetch stays queued while sending to its client is
-    /// blocked.
-    fn fetch_missing_events(&mut self, out: Out<'_>) -> usize {
+    /// Takes the missed events from the cache, or else has them fetched. A range stays queued while sending to its
+    /// client is blocked.
+    fn fetch_missing_events(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let clients = &self.clients;
         let is_readable = |(reports, _): &mut (ReportRange, Outbound)| {
             clients
@@ -317,12 +326,18 @@ impl ClientSessions {
                 .get(&reports.session)
                 .is_none_or(|index| !clients[*index].core.is_send_blocked())
         };
-        let mut work = 0;
-        for (reports, upto) in self.work.missing_events.extract_if(.., is_readable) {
-            out(SessionOutput::Fetch(reports, upto));
-            work += 1;
+        let ready: Vec<_> = self.work.missing_events.extract_if(.., is_readable).collect();
+        for &(wanted, upto) in &ready {
+            let index = self.clients.by_session.get(&wanted.session);
+            let cached = index
+                .and_then(|index| self.recent_events.find(self.clients[*index].core.latest_cached, &wanted));
+            // If a cached event cannot be decoded, the loggers' copy decides whether that is an error.
+            let fetched = cached.map(|events| archive::FetchedReports { wanted, events });
+            if fetched.is_none_or(|fetched| self.handle_fetched(now, &fetched).is_err()) {
+                out(SessionOutput::Fetch(wanted, upto));
+            }
         }
-        work
+        ready.len()
     }
 
     /// Whether there is nothing to do now.

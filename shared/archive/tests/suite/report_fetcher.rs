@@ -102,3 +102,22 @@ fn each_session_gets_its_own_events_once_the_journal_holds_all() {
     journal.append(&event(35)).unwrap();
     assert_eq!(wait(&mut recalling), of(wanted(2, 9, 12), &[29, 32, 35]));
 }
+
+#[test]
+fn a_frozen_logger_is_not_waited_for() {
+    let logger = Logger::start(&frames(1));
+    let mut journal = journal(&logger);
+    (1..=3).for_each(|number| journal.append(&event(number)).unwrap());
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let peer = Peer { address: frozen.local_addr().unwrap(), key: None };
+    let mut fetcher = ReportFetcher::start(vec![(NodeId(1), peer), (NodeId(2), logger.peer)]).unwrap();
+    fetcher.allow_only(vec![NodeId(1), NodeId(2)]);
+    fetcher.request(wanted(1, 0, 1), Outbound(3));
+    assert_eq!(wait(&mut fetcher).events, event(1));
+
+    // The fetcher closes a connection when it gives up on it, so the first logger is still being waited for.
+    let (mut connection, _) = frozen.accept().unwrap();
+    connection.set_nonblocking(true).unwrap();
+    let end = std::io::Read::read_to_end(&mut connection, &mut Vec::new());
+    assert_eq!(end.map_err(|error| error.kind()), Err(std::io::ErrorKind::WouldBlock));
+}

@@ -1,5 +1,6 @@
 //! Low-level memory utilities: vectors that grow without moving, transparent huge pages for large buffers,
-//! prefetching, and memory shared between processes ([`shared`]).
+//! prefetching, memory shared between processes ([`shared`]), and memory that is freed after its process has
+//! exited ([`MemoryKeeper`]).
 //!
 //! Huge pages reduce TLB misses in a process that accesses hundreds of megabytes at random. They also speed
 //! up its exit, since the kernel has fewer pages to free. That matters when an engine dies, because its
@@ -13,9 +14,11 @@
     reason = "kernel and processor are advised about memory, and address space is reserved"
 )]
 
+mod keeper;
 mod reserved;
 mod unforked;
 
+pub use keeper::MemoryKeeper;
 pub use reserved::ReservedVec;
 pub use unforked::Unforked;
 

@@ -273,6 +273,16 @@ fn over_http(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     let plan = LocalPlan { webs: 1, sessions: 1, ..LocalPlan::of(args.shape) };
     let measured = Measured::start(plan, args, shutdown)?;
     let (api, clock) = (measured.api().context("a web node is planned")?, measured.cluster.clock());
+    let deadline = clock.now().saturating_add(Nanos(PATIENCE.as_nanos() as u64));
+    // A web node serves only once a majority of the loggers has confirmed that it is current.
+    while HttpConnection::open(api, Some(&token_of(1)))?
+        .request("GET", "/v1/wallet/accounts?limit=1", "")?
+        .status
+        != 200
+    {
+        ensure!(clock.now() < deadline, "the web node does not become current");
+        std::thread::park_timeout(Duration::from_millis(10));
+    }
     let open = HttpConnection::open(api, Some(&token_of(1)))?.request(
         "POST",
         "/v1/wallet/accounts",

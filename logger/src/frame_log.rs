@@ -235,6 +235,11 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
+    /// Makes the next poll read the stream even if no datagram has woken the thread.
+    pub(crate) fn schedule_read(&mut self) {
+        self.stream.schedule_read();
+    }
+
     /// Appends the received frames and writes them as one batch. `before_first` is called before the first
     /// frame is appended to an empty log.
     pub(crate) fn poll(

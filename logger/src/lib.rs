@@ -50,6 +50,7 @@ mod log_rate_limit;
 mod log_transfer;
 mod node;
 mod pending_ack;
+mod promise_slots;
 mod promise_store;
 mod relocate;
 mod repair;

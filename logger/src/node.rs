@@ -49,6 +49,10 @@ const FAREWELL_HEARTBEATS: usize = 3;
 /// a heartbeat.
 const DUPLICATE_GONE_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 
+/// How often the logger polls for waiting frames before it promises a new epoch. The limit keeps a leader that is
+/// still sending from delaying its successor.
+const MAX_POLLS_BEFORE_PROMISE: usize = 8;
+
 /// The settings of a logger.
 #[derive(Clone, Debug)]
 pub struct LoggerSettings {
@@ -181,6 +185,8 @@ pub struct LoggerNode<T: Transport, L, V> {
     grant: Option<Grant>,
     fence: Epoch,
     executed: Position,
+    /// The latest reservation that the supervisors have announced.
+    reserved: Option<Grant>,
     /// The commit index in the last state for followers, and since when it has had that value.
     commit_seen: (Seq, Nanos),
 }
@@ -289,6 +295,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             duplicate: None,
             rival: RivalLeader::default(),
             grant: None,
+            reserved: None,
             fence: Epoch(0),
             executed: Position::GENESIS,
             commit_seen: (Seq(0), Nanos(0)),
@@ -329,10 +336,14 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             true => std::cmp::max_by_key(executed, last, |it| (it.epoch, it.seq)),
             false => executed,
         };
+        // A reserved epoch can lead for long without being granted, if the supervisors have lost their majority.
+        let promised = self.frames.promise().epoch;
+        let reserved = self.reserved.as_ref().filter(|reserved| reserved.epoch == promised);
+        let grant = reserved.into_iter().chain(&self.grant).max_by_key(|grant| grant.epoch).cloned();
         LoggerState {
             voter: Voter { node: self.settings.node, incarnation: self.state.incarnation },
-            promised: self.frames.promise().epoch,
-            grant: self.grant.clone(),
+            promised,
+            grant,
             fence: self.fence,
             last,
             executed,
@@ -442,7 +453,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             Message::Prepare { .. }
             | Message::Leader(_)
             | Message::IncarnationIssued(_)
-            | Message::Granted(_) => {
+            | Message::Granted(_)
+            | Message::Reserved(_)
+            | Message::ActiveRules(_) => {
                 inbox.push((from, message));
             }
             Message::HotEngine(_) | Message::Disputes(_) | Message::MulticastsOnRequest => {
@@ -454,10 +467,14 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         for (from, message) in inbox.drain(..) {
             match message {
                 Message::Prepare { .. } if now < self.promises_from => {}
-                Message::Prepare { epoch, nonce } => self.handle_prepare(from, epoch, nonce)?,
+                Message::Prepare { epoch, nonce } => self.handle_prepare(now, from, epoch, nonce)?,
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
                 Message::Granted(grant) => self.handle_granted(grant)?,
+                Message::Reserved(reserved) => self.reserved = Some(reserved),
+                Message::ActiveRules(rules) if rules.overwrites_promises() => {
+                    self.promise_store.begin_overwriting(&self.state).context("cannot store the promise")?;
+                }
                 Message::Heartbeat(heartbeat) => self.handle_engine_heartbeat(now, from, &heartbeat),
                 other => self.events.iter_mut().for_each(|events| events.handle_message(&other)),
             }
@@ -466,12 +483,36 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(work)
     }
 
+    fn receive_frames(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let Self { frames, promise_store, state, .. } = self;
+        let before_first = &mut || {
+            if !state.began {
+                state.began = true;
+                promise_store.save(state)?;
+            }
+            Ok(())
+        };
+        let work = frames.poll(now, before_first).context("the log")?;
+        frames.log().healthy().context("the log")?;
+        Ok(work)
+    }
+
     /// Handles a candidate's request for a promise, persisting the promise before responding. A logger that
     /// has no incarnation (voting identity) cannot vote, so it ignores the request.
-    fn handle_prepare(&mut self, from: NodeId, epoch: Epoch, nonce: u64) -> anyhow::Result<()> {
+    fn handle_prepare(&mut self, now: Nanos, from: NodeId, epoch: Epoch, nonce: u64) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation == Incarnation(0) || self.listening != StartupListening::Done {
             return Ok(());
+        }
+        if epoch > self.frames.promise().epoch {
+            // Engines may have executed the frames that are waiting in the socket. They would have to rebuild
+            // their state if the new epoch lacked them.
+            self.frames.schedule_read();
+            for _ in 0..MAX_POLLS_BEFORE_PROMISE {
+                if self.receive_frames(now)? == 0 {
+                    break;
+                }
+            }
         }
         let last = match self.frames.handle_prepare(epoch, nonce) {
             PrepareOutcome::Promised(promise) => {
@@ -732,16 +773,7 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         self.frames.log().healthy().context("the log")?;
         let mut work = self.receive_control(now).context("the control group")?;
         self.check_for_duplicate(now)?;
-        let Self { frames, promise_store, state, .. } = self;
-        let before_first = &mut || {
-            if !state.began {
-                state.began = true;
-                promise_store.save(state)?;
-            }
-            Ok(())
-        };
-        work += frames.poll(now, before_first).context("the log")?;
-        frames.log().healthy().context("the log")?;
+        work += self.receive_frames(now)?;
         work += self.acknowledge(now)?;
         // The remaining work comes after the acknowledgement, because only the acknowledgement affects client
         // latency.

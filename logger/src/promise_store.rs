@@ -4,6 +4,7 @@
 //! reject. The incarnation is the identity under which the logger votes. It is given up whenever acknowledged
 //! frames may have been lost.
 
+use crate::promise_slots;
 use cluster::planted::{Fault, planted};
 use cluster::{Promise, control};
 use node::configuration::Durability;
@@ -125,6 +126,15 @@ pub trait PromiseStore {
     /// # Errors
     /// Either the old or the new state may be on disk, so the logger must exit.
     fn save(&mut self, state: &DurableState) -> io::Result<()>;
+
+    /// Lets the store switch to a form that is faster to save, and that release 0.5.0 cannot read. `state` is the
+    /// last saved state.
+    ///
+    /// # Errors
+    /// As for [`PromiseStore::save`].
+    fn begin_overwriting(&mut self, _state: &DurableState) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A [`PromiseStore`] backed by the file `promise` in the logger's directory.
@@ -135,6 +145,9 @@ pub trait PromiseStore {
 #[derive(Clone, Debug)]
 pub struct PromiseFile {
     dir: PathBuf,
+    /// The number of the last save if the file has [two slots](promise_slots), and `None` while it is replaced
+    /// as a whole. [`PromiseStore::load`] finds out which.
+    generation: Option<u64>,
 }
 
 /// Each read of this file returns a new random UUID.
@@ -144,7 +157,7 @@ impl PromiseFile {
     /// Creates a store in the existing directory `dir`.
     #[must_use]
     pub fn new(dir: &Path) -> Self {
-        Self { dir: dir.to_owned() }
+        Self { dir: dir.to_owned(), generation: None }
     }
 
     /// The path of the file.
@@ -201,7 +214,16 @@ impl PromiseStore for PromiseFile {
     fn load(&mut self) -> io::Result<DurableState> {
         let path = self.path();
         let Some(bytes) = read_if_there(&path)? else { return Ok(DurableState::default()) };
-        control::decode(&bytes).map_err(|error| {
+        let state = if bytes.len() == promise_slots::FILE_LEN {
+            // The last process may have been killed before its sync. The next save relies on that slot.
+            std::fs::File::open(&path).and_then(|file| file.sync_data()).map_err(at("sync", &path))?;
+            let newest = promise_slots::read(&bytes);
+            self.generation = newest.as_ref().ok().map(|(generation, _)| *generation);
+            newest.map(|(_, state)| state)
+        } else {
+            control::decode(&bytes)
+        };
+        state.map_err(|error| {
             io::Error::other(format!(
                 "{}: {error}. It held this logger's promise: set the node's whole directory aside and start with an empty one",
                 path.display()
@@ -211,8 +233,21 @@ impl PromiseStore for PromiseFile {
 
     fn save(&mut self, state: &DurableState) -> io::Result<()> {
         self.mark_log(state.incarnation)?;
+        let path = self.path();
+        if let Some(generation) = &mut self.generation {
+            *generation += 1;
+            return promise_slots::overwrite(&path, *generation, state).map_err(at("write", &path));
+        }
         let bytes = control::encode(state).expect("it has a fixed and small number of fields");
-        write_whole(&self.path(), &bytes)
+        write_whole(&path, &bytes)
+    }
+
+    fn begin_overwriting(&mut self, state: &DurableState) -> io::Result<()> {
+        if self.generation.is_none() {
+            write_whole(&self.path(), &promise_slots::new_file(state))?;
+            self.generation = Some(0);
+        }
+        Ok(())
     }
 }
 
@@ -251,6 +286,27 @@ mod tests {
             std::fs::write(promise_store.path(), &bytes[..cut]).unwrap();
             let error = promise_store.load().unwrap_err().to_string();
             assert!(error.contains("set the node's whole directory aside"), "cut at {cut}: {error}");
+        }
+    }
+
+    #[test]
+    fn the_file_keeps_the_form_of_release_0_5_0_until_overwriting_begins() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut promise_store = PromiseFile::new(dir.path());
+        promise_store.save(&state()).unwrap();
+        let bytes = std::fs::read(promise_store.path()).unwrap();
+        assert_eq!(control::decode::<DurableState>(&bytes).unwrap(), state());
+
+        promise_store.begin_overwriting(&state()).unwrap();
+        let inode = || std::os::unix::fs::MetadataExt::ino(&dir.path().join("promise").metadata().unwrap());
+        let first = inode();
+        for epoch in 8..12 {
+            let mut restarted = PromiseFile::new(dir.path());
+            assert_eq!(restarted.load().unwrap().promise.epoch, Epoch(epoch - 1));
+            restarted
+                .save(&DurableState { promise: Promise { epoch: Epoch(epoch), nonce: 1 }, ..state() })
+                .unwrap();
+            assert_eq!(inode(), first);
         }
     }
 

@@ -1,11 +1,11 @@
-//! Lets supervisors detect this process's exit without waiting for a heartbeat timeout. Each supervisor holds
+//! Lets other nodes detect this process's exit without waiting for a heartbeat timeout. Each of their processes holds
 //! an idle TCP connection, which the kernel closes however the process exits.
 //!
 //! Linux frees a killed process's memory before it closes the process's sockets, which takes tens of
 //! milliseconds. The connections therefore belong to a thread with a file table of its own. That table is
 //! closed as soon as the thread exits, and the memory is freed only by the last thread to exit. Where the
 //! system call is missing or forbidden, or if this thread happens to be the last, the sockets close with all
-//! the others.
+//! the others. Unlike a gateway's `memory::MemoryKeeper`, this also works when the OOM killer strikes.
 
 #![allow(unsafe_code, reason = "a thread leaves the process's file table")]
 
@@ -19,9 +19,9 @@ use std::time::Duration;
 /// How often to accept connections. This can be infrequent, because a connection in the kernel's backlog
 /// already signals an exit.
 const ACCEPT_INTERVAL: Duration = Duration::from_secs(1);
-/// The maximum number of connections kept open, and accepted at a time. A supervisor whose connection is
+/// The maximum number of connections kept open, and accepted at a time. A watcher whose connection is
 /// evicted reconnects.
-const MAX_CONNECTIONS: usize = 32;
+const MAX_CONNECTIONS: usize = 256;
 
 /// A handle to the thread that holds the sockets. They are closed when it is dropped.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl ExitSignal {
     /// Listens on the sequencer's address. On failure, logs a warning and returns `None`.
     pub(crate) fn open(address: SocketAddr) -> Option<Self> {
         let opened = Self::start(address).inspect_err(|error| {
-            tracing::warn!(%address, %error, "cannot listen at this TCP port, so the supervisors notice the end of this process only after `timing.failover`: free the port");
+            tracing::warn!(%address, %error, "cannot listen at this TCP port, so the other nodes notice the end of this process only after `timing.failover`: free the port");
         });
         opened.ok()
     }
@@ -83,7 +83,7 @@ fn hold_connections(listener: TcpListener, stopped: &Receiver<()>) {
         });
         connections.drain(..connections.len().saturating_sub(MAX_CONNECTIONS));
     }
-    // Close the listener before the connections. A supervisor whose connection closes tries to reconnect, and
+    // Close the listener before the connections. A watcher whose connection closes tries to reconnect, and
     // concludes that the sequencer has exited only if that attempt is refused.
     drop(listener);
 }

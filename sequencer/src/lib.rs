@@ -7,10 +7,11 @@
 //! | file | job |
 //! |---|---|
 //! | `node` | the node's roles: standby, candidate and leader |
+//! | `node/handover`, `recent_frames` | when a change of leader begins, and the frames that a standby brings along |
 //! | `command_sequencer` | merges the gateways' command streams |
 //! | `stamp` | assigns each frame its sequence number, epoch, timestamp and chain hash |
 //! | `committed_state` | the state that a new leader needs from the committed log |
-//! | `service`, `exit_signal` | the process: sockets, shutdown, and how supervisors detect its exit |
+//! | `service`, `exit_signal` | the process: sockets, shutdown, and how other nodes detect its exit |
 //! | `node/administration`, `snapshot_schedule`, `gateway_monitor` | commands that the leader originates |
 //!
 //! Only `service` and `exit_signal` do I/O directly. Everything else goes through ports, which the simulator
@@ -39,6 +40,7 @@ mod committed_state;
 mod exit_signal;
 mod gateway_monitor;
 mod node;
+mod recent_frames;
 mod service;
 mod settings;
 mod snapshot_schedule;

@@ -13,12 +13,14 @@
 mod administration;
 mod candidate;
 mod fitness;
+mod handover;
 mod standby;
 mod waking;
 
 use crate::command_sequencer::CommandSequencer;
 use crate::committed_state::{CommittedState, FrameUpdate};
 use crate::gateway_monitor::GatewayMonitor;
+use crate::recent_frames::RecentFrames;
 use crate::settings::SequencerSettings;
 use crate::snapshot_schedule::SnapshotSchedule;
 use crate::stamp::Stamper;
@@ -28,12 +30,12 @@ use archive::CatchUp;
 use bus::mold::{Packet, RequestPacket};
 use bus::{Delivery, Publication, Session, Socket, StreamKind, Subscription, Transport};
 use candidate::{AdoptedLog, CandidateState};
-use cluster::planted::{Fault, planted};
 use cluster::status::{Detail, Traffic};
 use cluster::{
     Candidacy, CommittedStream, GatewayInstance, Grant, HistoryMismatch, LeaderHeartbeat, LoggerQuorum,
     Message, NodeHeartbeat, OperatorCommand, PrepareResponse, Quarantine, Role, StreamState,
 };
+use handover::Handover;
 use node::status::{StatusReport, traffic_of};
 use node::{ControlGroup, Duty, StatusPublisher, StreamPosition};
 pub use standby::check_snapshot;
@@ -42,7 +44,7 @@ use wire::command::{
     self, AdoptedHistory, CommitStart, EpochOpen, EpochStart, OperatorAction, Presence, RulesVersion,
     Snapshot, Tick,
 };
-use wire::{Ack, Epoch, Frame, Incarnation, Nanos, Position, Rules, Term};
+use wire::{Ack, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Rules, Term};
 
 /// The maximum number of datagram batches read from a socket per cycle, before the sequenced frames are sent.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
@@ -106,6 +108,13 @@ pub struct SequencerNode<T: Transport> {
     /// The last heartbeat from the leader that this standby follows.
     leader_heartbeat: Option<LeaderHeartbeat>,
     leader_heartbeat_at: Nanos,
+    /// The followed leader, until it is known to have exited or stepped down.
+    live_leader: Option<NodeId>,
+    /// The epoch that is reserved for this process, and when the supervisors last announced it.
+    reservation: Option<(Grant, Nanos)>,
+    /// While this is set, a leader sequences nothing.
+    handover: Option<Handover>,
+    recent_frames: RecentFrames,
     /// Buffers received and locally sequenced frames until they commit.
     following: CommittedStream<FrameUpdate>,
     committed_state: CommittedState,
@@ -142,6 +151,8 @@ pub struct SequencerNode<T: Transport> {
     /// Whether a newly started gateway is waiting for the supervisors to issue its incarnation number. The
     /// leader then tells them which numbers the log already contains (`UsedIncarnations`).
     are_incarnations_wanted: bool,
+    /// The rules in this sequencer's last `ActiveRules`.
+    announced_rules: Rules,
 }
 
 impl<T: Transport> SequencerNode<T> {
@@ -158,6 +169,10 @@ impl<T: Transport> SequencerNode<T> {
             state: SequencerState::Standby,
             leader_heartbeat: None,
             leader_heartbeat_at: Nanos(0),
+            live_leader: None,
+            reservation: None,
+            handover: None,
+            recent_frames: RecentFrames::default(),
             following: CommittedStream::new(Position::GENESIS, CHAIN_WINDOW_LEN),
             committed_state: CommittedState { stream_state: StreamState::default(), agenda },
             is_unproven: false,
@@ -174,6 +189,7 @@ impl<T: Transport> SequencerNode<T> {
             shutdown_began_at: None,
             successor_heard_at: None,
             are_incarnations_wanted: false,
+            announced_rules: Rules(0),
         }
     }
 
@@ -226,6 +242,7 @@ impl<T: Transport> SequencerNode<T> {
         for (from, message) in inbox {
             match message {
                 Message::Granted(grant) => self.handle_grant(now, grant),
+                Message::Reserved(reserved) => self.handle_reservation(now, reserved),
                 Message::PrepareResponse(response) => self.handle_prepare_response(now, &response),
                 Message::Leader(leading) => {
                     self.schedule_reads();
@@ -242,6 +259,7 @@ impl<T: Transport> SequencerNode<T> {
                 }
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Sequencer => {
                     self.handle_sequencer_heartbeat(now, &heartbeat);
+                    self.check_leader_left(from, &heartbeat);
                 }
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Logger => {
                     self.quorum.handle_heartbeat(now, from);
@@ -255,42 +273,37 @@ impl<T: Transport> SequencerNode<T> {
                 _ => {}
             }
         }
+        for sequencer in self.ports.control.exits().to_vec() {
+            self.handle_exit(now, sequencer);
+        }
         self.check_clock();
         self.check_hearing(now);
         Ok(work)
     }
 
-    /// Handles the grant of an epoch. A newer grant ends this sequencer's current role, and makes it a
-    /// candidate if the grant names this process.
-    fn handle_grant(&mut self, now: Nanos, grant: Grant) {
-        if let SequencerState::Leader(leader) = &mut self.state
-            && (leader.grant.epoch, leader.grant.nonce) == (grant.epoch, grant.nonce)
-        {
-            leader.grant.started |= grant.started;
-            return;
-        }
-        if grant.epoch <= self.highest_epoch {
-            return;
-        }
+    /// Acts on the grant of a newer epoch. It ends this sequencer's current role, and makes it a candidate if it
+    /// names this process.
+    fn accept_grant(&mut self, now: Nanos, grant: Grant) {
         self.step_down(grant.epoch);
-        let is_own = grant.sequencer == self.settings.node
-            && (grant.nonce == self.settings.token || planted(Fault::ContinueEpoch));
-        if is_own {
-            // Apply everything committed so far. The candidacy builds on the committed position, which must
-            // not move until the epoch begins.
-            self.apply_committed();
-            if grant.adopted == AdoptedHistory::MayLack && self.following.last() != Position::GENESIS {
-                tracing::warn!(epoch = %grant.epoch, "this process may hold discarded frames: it starts from the loggers' logs");
-                self.discard_state();
-            }
-            let committed = self.committed();
-            tracing::info!(epoch = %grant.epoch, loggers = %grant.loggers, quorum = %grant.quorum.voters(), %committed, "granted an epoch; asking the loggers for their promises");
-            self.subscribe_to_history(grant.epoch);
-            let adopted_log = AdoptedLog::new(committed, self.settings.max_uncommitted);
-            let candidacy = Candidacy::new(grant, committed, self.settings.candidate_timeouts, now);
-            self.state =
-                SequencerState::Candidate(Box::new(CandidateState { candidacy, adopted_log, fetch: None }));
+        if !self.is_own(&grant) {
+            return;
         }
+        // Apply everything committed so far. The candidacy builds on the committed position, which must not move
+        // until the epoch begins.
+        self.apply_committed();
+        if grant.adopted == AdoptedHistory::MayLack && self.following.last() != Position::GENESIS {
+            tracing::warn!(epoch = %grant.epoch, "this process may hold discarded frames: it starts from the loggers' logs");
+            self.discard_state();
+        }
+        let committed = self.committed();
+        tracing::info!(epoch = %grant.epoch, loggers = %grant.loggers, quorum = %grant.quorum.voters(), %committed, "granted an epoch; asking the loggers for their promises");
+        self.subscribe_to_history(grant.epoch);
+        let adopted_log = AdoptedLog::new(committed, self.settings.max_uncommitted);
+        let tail = adopted_log.continued_with(std::mem::take(&mut self.recent_frames).after(committed.seq));
+        let candidacy =
+            Candidacy::new(grant, committed, self.settings.candidate_timeouts, now).with_tail(tail.last());
+        self.state =
+            SequencerState::Candidate(Box::new(CandidateState { candidacy, adopted_log, tail, fetch: None }));
     }
 
     /// Discards all state derived from the log, as if the process had just started.
@@ -303,7 +316,8 @@ impl<T: Transport> SequencerNode<T> {
     /// Becomes a standby and ignores epochs below `epoch` from now on.
     fn step_down(&mut self, epoch: Epoch) {
         self.highest_epoch = epoch;
-        self.leader_heartbeat = None;
+        (self.leader_heartbeat, self.live_leader) = (None, None);
+        self.handover.take_if(|handover| handover.epoch() <= epoch);
         self.ports.catch_up.stop();
         match std::mem::replace(&mut self.state, SequencerState::Standby) {
             SequencerState::Standby => {}
@@ -370,6 +384,7 @@ impl<T: Transport> SequencerNode<T> {
         while let Some((_, entry)) = self.following.poll_committed() {
             self.committed_state.apply(entry);
         }
+        self.recent_frames.trim(self.following.committed().seq, self.following.last().seq);
         self.is_unproven &= !(self.leads() && self.following.commit_tracker().is_open());
     }
 
@@ -385,6 +400,7 @@ impl<T: Transport> SequencerNode<T> {
                 .poll(now, &mut |_, _| Delivery::Refused)
                 .context("cannot receive the sequenced stream")?,
         };
+        work += self.poll_handover(now);
         work += self.advance_candidacy(now)?;
         Ok(work)
     }
@@ -507,6 +523,7 @@ impl<T: Transport> SequencerNode<T> {
 
     fn receive_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let time = self.time(now);
+        let is_leaving = self.handover.is_some();
         let Self { state, following, ports, settings, traffic, .. } = self;
         let mut work = 0;
         let mut mismatch = None;
@@ -521,7 +538,7 @@ impl<T: Transport> SequencerNode<T> {
                         return;
                     };
                     let SequencerState::Leader(leader) = state else { return };
-                    let capacity = match leader.sequencer.time_limit() <= time {
+                    let capacity = match is_leaving || leader.sequencer.time_limit() <= time {
                         // A scheduled command, such as a market open, is due. Queue incoming requests until
                         // that command has been sequenced, so that they cannot overtake it.
                         true => 0,
@@ -561,6 +578,9 @@ impl<T: Transport> SequencerNode<T> {
     /// gateways to retransmit missing ones.
     fn lead(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
+        if self.handover.is_some() {
+            return Ok(0);
+        }
         let mut work = 0;
         if !leader.is_open_stamped && leader.grant.started {
             leader.is_open_stamped = true;
@@ -778,7 +798,7 @@ impl<T: Transport> SequencerNode<T> {
                 role: Role::Sequencer,
                 token: self.settings.token,
                 incarnation: Incarnation(0),
-                epoch: self.following.epoch(),
+                epoch: self.highest_epoch,
                 position: self.committed(),
                 ready,
                 term: Term(0),
@@ -787,14 +807,23 @@ impl<T: Transport> SequencerNode<T> {
             self.ports.control.send(Message::Heartbeat(heartbeat.with_starvation(is_starved)));
             work += 1;
         }
-        if self.ports.status_publisher.is_due(now) {
+        let rules = self.committed_state.stream_state.cluster_rules();
+        let is_status_due = self.ports.status_publisher.is_due(now);
+        if (is_status_due || rules != self.announced_rules)
+            && self.leads()
+            && !self.is_unproven
+            && rules.reserves_epochs()
+        {
+            self.announced_rules = rules;
+            self.ports.control.send(Message::ActiveRules(rules));
+        }
+        if is_status_due {
             let report = self.status(now);
             self.ports.status_publisher.set_log_ahead(match &self.state {
                 SequencerState::Leader(leader) => leader.sequencer.last_time().since(self.time(now)),
                 _ => Nanos(0),
             });
             self.ports.status_publisher.publish(now, report);
-            let rules = self.committed_state.stream_state.cluster_rules();
             // Only the exchange's log has an audit trail.
             let is_audited = self.leads() && self.settings.schema.name().is_none();
             if is_audited && rules.audits_operators() {
@@ -840,7 +869,7 @@ impl<T: Transport> Duty for SequencerNode<T> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         // Fast path: sequence and publish first, because that is the only part of the cycle that other nodes
         // are waiting for.
-        let steps = self.stamp_steps(now)?;
+        let steps = if self.handover.is_none() { self.stamp_steps(now)? } else { 0 };
         let stamped = steps + self.receive_commands(now)? + self.publish(now)?;
         if now < self.due && self.is_idle(now) {
             return Ok(stamped);

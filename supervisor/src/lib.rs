@@ -32,7 +32,6 @@
 #![forbid(unsafe_code)]
 
 mod denials;
-mod exit_watch;
 mod instructions;
 mod node;
 mod notes;

@@ -14,8 +14,9 @@ use cluster::{
 };
 use node::status::StatusReport;
 use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, StreamPosition, Voters};
+use std::collections::BTreeMap;
 use std::os::fd::RawFd;
-use wire::{Digest, Nanos, NodeId, Position, Seq};
+use wire::{Digest, Nanos, NodeId, Position, Rules, Seq};
 
 /// The supervisors' Raft leader reports a health problem once it has been cut off from a majority of the
 /// loggers for this long. By then it has already tried to transfer leadership.
@@ -89,6 +90,10 @@ pub struct SupervisorNode<T: Transport, L> {
     decisions: LeadershipHistory,
     /// The loggers and supervisors of the configuration.
     configured: Vec<NodeId>,
+    /// This supervisor's id.
+    own: NodeId,
+    /// The active rules as each leading sequencer and other supervisor has announced them.
+    active_rules: BTreeMap<NodeId, Rules>,
     problem: Option<String>,
 }
 
@@ -110,6 +115,8 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             applied: 0,
             decisions: LeadershipHistory::default(),
             configured: Vec::new(),
+            own: NodeId(0),
+            active_rules: BTreeMap::new(),
             problem: None,
         }
     }
@@ -117,6 +124,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
     /// Reads from the configuration which nodes share hosts and processes. `own` is this supervisor's entry.
     pub fn set_placement(&mut self, configuration: &Configuration, own: &NodeEntry) {
         self.core.set_local_sequencers(local_sequencers(configuration, own));
+        self.own = own.id;
         self.notes.set_names(configuration);
         self.core.set_colocated(colocated(configuration));
         let voters = configuration.nodes_of(Role::Logger).chain(configuration.nodes_of(Role::Supervisor));
@@ -161,6 +169,19 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             loggers: control.current_voters().iter().map(|voter| voter.node).collect(),
             supervisors: self.ports.log.voters(),
             removed: control.operators().removed().iter().copied().collect(),
+        }
+    }
+
+    /// Repeats the active rules, and allows reservations once every supervisor has shown that it can read them.
+    /// Those rules also rule out a rollback to a release that cannot.
+    fn confirm_rules(&mut self) {
+        let Some(&rules) = self.active_rules.values().max() else { return };
+        self.ports.control.send(Message::ActiveRules(rules));
+        self.active_rules.insert(self.own, rules);
+        let supervisors = self.ports.log.voters();
+        let reads = |node| self.active_rules.get(node).is_some_and(|rules| rules.reserves_epochs());
+        if !supervisors.is_empty() && supervisors.iter().all(reads) {
+            self.core.set_may_reserve(true);
         }
     }
 
@@ -284,8 +305,8 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
 
 impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let Self { ports, core, verifier, denials, notes, received, .. } = self;
-        let mut rejections = Vec::new();
+        let Self { ports, core, verifier, denials, notes, received, active_rules, .. } = self;
+        let (mut rejections, known_rules) = (Vec::new(), active_rules.len());
         let cluster_time = ports.control.cluster_time();
         core.set_clock_offset(cluster_time);
         core.set_fence(ports.log.fence());
@@ -306,6 +327,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                     }
                     Message::AcceptsAuditNotes => notes.handle_invitation(),
                     Message::AcceptsOperatorNotes => notes.accept_operator_notes(),
+                    Message::ActiveRules(rules) => _ = active_rules.insert(from, rules),
                     message => core.handle_message(now, from, &message),
                 }
             })
@@ -315,6 +337,9 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
             denials.record(now, &signed, &why);
             ports.control.send(Message::InstructionRefused { id, why });
         }
+        for sequencer in self.ports.control.exits().to_vec() {
+            self.handle_exit(sequencer);
+        }
         work += self.apply(now);
         for note in self.notes.poll(cluster_time.add_to(now), self.core.control().operators()) {
             self.core.handle_instruction(now, note, cluster::Priority::Normal);
@@ -322,7 +347,11 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
         let (hearing, lasted) = self.core.poll_hearing(now);
         self.ports.log.set_hearing(hearing);
         work += self.decide(now);
-        if self.ports.status_publisher.is_due(now) {
+        let is_status_due = self.ports.status_publisher.is_due(now);
+        if is_status_due || self.active_rules.len() > known_rules {
+            self.confirm_rules();
+        }
+        if is_status_due {
             let voters = self.voters();
             self.problem =
                 self.find_problem(hearing == Hearing::Minority && lasted >= DEAFNESS_REPORTED_AFTER, &voters);
@@ -442,6 +471,9 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
             let loggers = core.control().next_voters();
             let cold = !cold_start_voters.is_empty();
             tracing::warn!(%epoch, %sequencer, %loggers, cold, "epoch granted: {why}");
+        }
+        ControlRecord::Reserve { epoch, sequencer, .. } => {
+            tracing::info!(%epoch, %sequencer, "epoch reserved: this sequencer starts it if the leader's process ends");
         }
         ControlRecord::Started { epoch, .. } => {
             tracing::info!(%epoch, loggers = %core.control().current_voters(), "epoch started: its loggers are the voters from here on");

@@ -1,7 +1,6 @@
 //! Runs the supervisor in a real process: one thread runs the duty cycle, and another runs Raft.
 
 use crate::denials::Denials;
-use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
@@ -47,7 +46,6 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
 struct SupervisorService {
     node: SupervisorNode<Multicast, RaftLog<ControlRecord>>,
     waker: Arc<OnceLock<Waker>>,
-    exits: ExitWatch,
     _tcp_probe: TcpProbe,
     backups: Option<Schedule>,
     operators: LiveOperators,
@@ -65,13 +63,6 @@ impl SupervisorService {
             let waker = Arc::clone(&waker);
             Arc::new(move || waker.get().into_iter().for_each(Waker::wake))
         };
-        let sequencers = configuration.watched_sequencers();
-        let wake_for_exit = Arc::clone(&wake);
-        let exits = ExitWatch::start(
-            sequencers.map(|sequencer| (sequencer.id, configuration.route(sequencer, sequencer.address))),
-            move || wake_for_exit(),
-        )
-        .context("cannot start the threads that watch the sequencers")?;
         let election = Duration::from_nanos(configuration.timing.election.0);
         let config = RaftLogConfig {
             cluster: configuration.cluster_id(),
@@ -128,7 +119,6 @@ impl SupervisorService {
         Ok(Self {
             node: supervisor,
             waker,
-            exits,
             _tcp_probe,
             backups,
             operators,
@@ -202,7 +192,6 @@ impl Duty for SupervisorService {
         }
         self.node.set_operators(self.operators.current());
         self.operators.take_changes().iter().for_each(|change| self.node.handle_operator_change(now, change));
-        self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         let restored = self.node.log().lineage().map(|lineage| lineage.restored);
         self.node
             .set_restored_at(restored.filter(|last| *last != Position::GENESIS).map(|last| last.seq.next()));

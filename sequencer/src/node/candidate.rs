@@ -21,6 +21,8 @@ const BULK_PATIENCE: Nanos = Nanos::from_millis(2_000);
 pub(super) struct CandidateState {
     pub(super) candidacy: Candidacy,
     pub(super) adopted_log: AdoptedLog,
+    /// The uncommitted frames that this process had received as a standby.
+    pub(super) tail: AdoptedLog,
     /// The logger whose log is adopted, and the log's last position.
     pub(super) fetch: Option<(NodeId, Position)>,
 }
@@ -35,6 +37,10 @@ impl CandidateState {
         // next fetch, so discard them here.
         if action == (CandidateAction::BeginEpoch { parent: committed }) {
             self.adopted_log = AdoptedLog::new(committed, tail_limit);
+        } else if action == (CandidateAction::BeginEpoch { parent: self.tail.last() })
+            && self.tail.committed == committed
+        {
+            std::mem::swap(&mut self.adopted_log, &mut self.tail);
         }
         Some(action)
     }
@@ -56,6 +62,15 @@ impl AdoptedLog {
     /// `tail_limit` commands.
     pub(crate) fn new(committed: Position, tail_limit: usize) -> Self {
         Self { committed, entries: Vec::new(), tail: VecDeque::new(), tail_limit }
+    }
+
+    /// Returns this log with those `frames` that continue it. If they are too many to republish, it takes none,
+    /// because the loggers may have no other source for them.
+    pub(crate) fn continued_with<'f>(&self, mut frames: impl Iterator<Item = Frame<'f>>) -> Self {
+        let mut log = self.clone();
+        // A frame that does not follow only ends the usable ones.
+        _ = frames.try_for_each(|frame| log.append(&frame));
+        if log.tail.len() == log.entries.len() { log } else { self.clone() }
     }
 
     /// Appends the next frame.
@@ -272,7 +287,8 @@ mod tests {
         for (member, last) in voters.into_iter().zip([longest, committed, committed]) {
             candidacy.handle_response(Nanos(0), &PrepareResponse { epoch, nonce, member, last });
         }
-        let mut state = CandidateState { candidacy, adopted_log: AdoptedLog::new(committed, 8), fetch: None };
+        let adopted_log = AdoptedLog::new(committed, 8);
+        let mut state = CandidateState { candidacy, tail: adopted_log.clone(), adopted_log, fetch: None };
         assert!(matches!(state.poll(Nanos(0)), Some(CandidateAction::FetchLog { .. })));
 
         let origin = Origin {

@@ -2,6 +2,7 @@
 
 use super::{CHAIN_WINDOW_LEN, SequencerNode, SequencerPorts};
 use crate::committed_state::{CommittedState, FrameUpdate};
+use crate::recent_frames::RecentFrames;
 use anyhow::Context;
 use archive::{Action, MAX_ACTIONS_PER_CYCLE, Progress, SnapshotMetadata};
 use bus::{StreamKind, Subscription, Transport};
@@ -23,6 +24,7 @@ impl<T: Transport> SequencerNode<T> {
         // the epoch's first frame, which names the voters.
         self.following.handle_leader_commit(leading.epoch, leading.committed);
         if let Some(from_seq) = news {
+            (self.live_leader, self.recent_frames) = (Some(from), RecentFrames::default());
             tracing::info!(epoch = %leading.epoch, sequencer = %from, from = %from_seq, "following another sequencer");
             let leader = self.settings.sequencers.get(&from);
             let sources = leader.into_iter().chain(self.settings.loggers.values()).copied();
@@ -73,14 +75,17 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     pub(super) fn receive_from_leader(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let Self { following, ports, .. } = self;
+        let Self { following, ports, recent_frames, .. } = self;
         let mut mismatch = None;
         let work = ports.subscription.poll_batches(now, &mut |batch| {
             if mismatch.is_some() {
                 return 0;
             }
             let mut taken = 0;
-            let frames = batch.sequenced().map_while(Result::ok).inspect(|_| taken += 1);
+            let frames = batch.sequenced().map_while(Result::ok).inspect(|frame| {
+                taken += 1;
+                recent_frames.push(frame);
+            });
             mismatch = following.handle_frames(frames, FrameUpdate::from_frame).err();
             taken
         });

@@ -14,16 +14,16 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     /// Whether acknowledgements should wake the leader's thread. They should if its epoch has not started to
-    /// commit yet, or if it has used more than half of its limit on uncommitted frames.
+    /// commit yet, if it has used more than half of its limit on uncommitted frames, or if it is handing over.
     pub(super) fn needs_acks(&self) -> bool {
         let is_tight = self.following.uncommitted() > self.settings.max_uncommitted / 2;
-        self.leads() && (is_tight || !self.following.commit_tracker().is_open())
+        self.leads() && (is_tight || self.handover.is_some() || !self.following.commit_tracker().is_open())
     }
 
     /// When the next retransmission request to a gateway is due.
     pub(super) fn next_request_at(&self) -> Option<Nanos> {
         match &self.state {
-            SequencerState::Leader(leader) => leader.sequencer.next_deadline(),
+            SequencerState::Leader(leader) if self.handover.is_none() => leader.sequencer.next_deadline(),
             _ => None,
         }
     }
@@ -48,6 +48,7 @@ impl<T: Transport> SequencerNode<T> {
             SequencerState::Candidate(candidate) => {
                 candidate.candidacy.next_deadline().filter(|_| self.ports.control.is_clock_confirmed())
             }
+            SequencerState::Leader(_) if self.handover.is_some() => Some(self.next_leader_heartbeat_at),
             SequencerState::Leader(leader) => {
                 let tick = self
                     .clock_step
@@ -69,6 +70,7 @@ impl<T: Transport> SequencerNode<T> {
             self.ports.publication.next_deadline().into_iter().chain(self.ports.subscription.next_deadline());
         ports
             .chain(role)
+            .chain(self.handover.as_ref().map(|handover| handover.until))
             .chain(self.ports.catch_up.next_deadline())
             .chain(self.ports.control.next_deadline())
             .chain([self.next_heartbeat_at, self.ports.status_publisher.next_deadline()])

@@ -135,6 +135,8 @@ pub struct Candidacy {
     committed: Position,
     /// The last position of the adopted log that the candidate has so far.
     held: Position,
+    /// The end of the uncommitted frames that the candidate has received from the previous leader.
+    tail: Option<Position>,
     state: CandidateState,
     request_at: Nanos,
     quorum_since: Option<Nanos>,
@@ -151,10 +153,23 @@ impl Candidacy {
             responses: BTreeMap::new(),
             committed,
             held: committed,
+            tail: None,
             state: CandidateState::Requesting,
             request_at: now,
             quorum_since: None,
         }
+    }
+
+    /// Records that the candidate also has the previous leader's uncommitted frames up to `last`. If they
+    /// contain or extend the adopted log, the epoch begins after them, and nothing is fetched or dropped.
+    ///
+    /// They are ignored after a cold grant or if epochs were skipped, because an operator may have given them up.
+    #[must_use]
+    pub fn with_tail(self, last: Position) -> Self {
+        let is_ordinary = matches!(self.grant.quorum, Quorum::Majority(_))
+            && self.grant.adopted == AdoptedHistory::Whole
+            && self.grant.epoch.0 == last.epoch.0 + 1;
+        Self { tail: is_ordinary.then_some(last), ..self }
     }
 
     /// The grant of the epoch that this candidate prepares.
@@ -264,6 +279,11 @@ impl Candidacy {
             "the best log of a quorum ends at {upto}, before the committed {}",
             self.held
         );
+        // An epoch has one writer, so of two logs that end in the same epoch, the shorter is a prefix of the other.
+        if let Some(tail) = self.tail.filter(|tail| tail.epoch == upto.epoch && tail.seq >= upto.seq) {
+            self.state = CandidateState::Begun;
+            return CandidateAction::BeginEpoch { parent: tail };
+        }
         if upto == self.held {
             self.state = CandidateState::Begun;
             return CandidateAction::BeginEpoch { parent: upto };

@@ -5,6 +5,7 @@ use crate::divergence::{Dispute, Disputes, FencedEngine};
 use crate::electorate::{Electorate, Voter};
 use crate::message::{HotEngine, IssuedIncarnation};
 use crate::operators::{AcceptedInstruction, OperatorState};
+use crate::planted::{Fault, planted};
 use crate::quarantine::{MAX_QUARANTINED, Quarantine};
 use crate::quorum_loss::SurvivingLogger;
 use crate::supervision::Hearing;
@@ -18,7 +19,8 @@ use wire::{Epoch, Incarnation, NodeId, Term};
 /// has no effect in any other state. Duplicate and stale proposals are therefore harmless.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ControlRecord {
-    /// Grants an epoch to a sequencer process.
+    /// Grants an epoch to a sequencer process. The epoch must be above any reserved one, unless the record
+    /// *activates* the reservation by naming its epoch and its holder.
     Grant {
         /// The expected highest granted epoch. The record has no effect if the actual one differs.
         after: Epoch,
@@ -119,6 +121,17 @@ pub enum ControlRecord {
         /// effect in any other epoch.
         epoch: Epoch,
     },
+    /// Reserves the next epoch for a standby sequencer, which may start it without a further record.
+    Reserve {
+        /// The expected highest granted epoch. The record has no effect if the actual one differs.
+        after: Epoch,
+        /// The epoch, which must be the lowest one that was never granted or reserved.
+        epoch: Epoch,
+        /// The sequencer that holds the reservation.
+        sequencer: NodeId,
+        /// Identifies the sequencer's process.
+        nonce: u64,
+    },
 }
 
 /// Why the leader or hot engine changes.
@@ -189,6 +202,8 @@ pub trait ControlLog {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ControlState {
     grant: Option<Grant>,
+    /// The latest reservation, until that epoch or a higher one is granted.
+    reservation: Option<Grant>,
     /// The loggers of the last started epoch. The next epoch needs the promises of a majority of them.
     current_voters: Electorate,
     /// The loggers of the next epoch.
@@ -213,6 +228,9 @@ impl ControlState {
         match record {
             ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why: _ } => {
                 self.grant(*after, *epoch, *sequencer, *nonce, cold_start_voters)
+            }
+            ControlRecord::Reserve { after, epoch, sequencer, nonce } => {
+                self.reserve(*after, *epoch, *sequencer, *nonce)
             }
             ControlRecord::Started { epoch, nonce } => self.record_start(*epoch, *nonce),
             ControlRecord::IssueIncarnation { node, token, above, logger } => {
@@ -246,6 +264,19 @@ impl ControlState {
         {
             return false;
         }
+        if let Some(reserved) = self.reservation.as_ref().filter(|reserved| epoch <= reserved.epoch) {
+            let is_named = (reserved.epoch, reserved.sequencer, reserved.nonce) == (epoch, sequencer, nonce);
+            if is_named && cold_start_voters.is_empty() {
+                // The holder may have started already, so the epoch keeps the voters of its reservation. A
+                // change of voters that was recorded since then waits for the epoch after it.
+                (self.grant, self.recovery) = (self.reservation.take(), None);
+                self.operators.clear_promotion(sequencer);
+                return true;
+            }
+            if epoch == reserved.epoch || !planted(Fault::ReserveHighEpoch) {
+                return false;
+            }
+        }
         let adopted = if cold_start_voters.is_empty() || self.current_voters.is_empty() {
             self.recovery = None;
             AdoptedHistory::Whole
@@ -270,8 +301,52 @@ impl ControlState {
         let loggers = self.next_voters.clone();
         let started = opening == CommitStart::AtStart;
         self.grant = Some(Grant { epoch, sequencer, nonce, loggers, quorum, opening, adopted, started });
+        self.reservation.take_if(|reserved| reserved.epoch < epoch);
         self.operators.clear_promotion(sequencer);
         true
+    }
+
+    /// Reserves an epoch with the voters in effect. No later grant can get a lower number, so the voters of any
+    /// epoch that starts in the meantime have fenced this one.
+    fn reserve(&mut self, after: Epoch, epoch: Epoch, sequencer: NodeId, nonce: u64) -> bool {
+        let next = self.last_used_epoch().0 + 1 + u32::from(planted(Fault::ReserveHighEpoch));
+        let Some(grant) = self.grant.as_ref().filter(|grant| grant.epoch == after) else { return false };
+        let valid = epoch.0 == next && self.is_reservable();
+        if valid {
+            self.reservation = Some(Grant {
+                epoch,
+                sequencer,
+                nonce,
+                loggers: grant.loggers.clone(),
+                quorum: Quorum::Majority(grant.loggers.clone()),
+                opening: CommitStart::AtStart,
+                adopted: AdoptedHistory::Whole,
+                started: true,
+            });
+        }
+        valid
+    }
+
+    /// Whether an epoch can be reserved: the granted one has started, and no change of voters or recovery is
+    /// pending.
+    #[must_use]
+    pub fn is_reservable(&self) -> bool {
+        let is_final = |grant: &Grant| {
+            (grant.started || planted(Fault::ReserveBeforeStart)) && grant.loggers == self.next_voters
+        };
+        self.grant.as_ref().is_some_and(is_final) && self.recovery.is_none()
+    }
+
+    /// The reserved epoch, in the form in which its holder may start it.
+    #[must_use]
+    pub fn reservation(&self) -> Option<&Grant> {
+        self.reservation.as_ref()
+    }
+
+    /// The highest epoch that was granted or reserved.
+    #[must_use]
+    pub fn last_used_epoch(&self) -> Epoch {
+        self.reservation.as_ref().map_or(self.epoch(), |reserved| reserved.epoch)
     }
 
     fn record_start(&mut self, epoch: Epoch, nonce: u64) -> bool {

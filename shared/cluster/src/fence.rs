@@ -50,6 +50,7 @@ impl AnnouncedEpochs {
             // Engines send this message too, and they announce no grants.
             Message::HotEngine(_) => announced.is_none() || announced == self.highest,
             Message::Granted(_)
+            | Message::Reserved(_)
             | Message::OperatorCommands(_)
             | Message::Drained { .. }
             | Message::Quarantined(_)

@@ -8,7 +8,7 @@ use crate::quarantine::{Quarantine, QuarantineRefusal, StoppedEngine};
 use crate::quorum_loss::QuorumLoss;
 use crate::role::Role;
 use serde::{Deserialize, Serialize};
-use wire::{Digest, Epoch, Incarnation, Nanos, NodeId, Position, Seq, Term};
+use wire::{Digest, Epoch, Incarnation, Nanos, NodeId, Position, Rules, Seq, Term};
 
 /// A message with its cluster and sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,6 +120,13 @@ pub enum Message {
     /// From an engine, with its heartbeat: it multicasts events only while a reader requests them. Since rules
     /// version 10.
     MulticastsOnRequest,
+    /// The committed rules version, for supervisors and loggers, which do not execute the log. The leading
+    /// sequencer sends it with each status report. Each supervisor repeats it, to show that it runs a release that
+    /// knows those rules. Since rules version 10.
+    ActiveRules(Rules),
+    /// From the leading supervisor: the epoch that a standby sequencer may start if the leader's process exits.
+    /// Unlike [`Message::Granted`], it does not depose the leader. Since rules version 10.
+    Reserved(Grant),
 }
 
 /// The state of a node in its heartbeat.
@@ -132,7 +139,8 @@ pub struct NodeHeartbeat {
     /// The incarnation number that the supervisors issued to a logger (for its copy of the log) or to a
     /// gateway (for this start); 0 before it has one.
     pub incarnation: Incarnation,
-    /// The promised epoch of a logger, or the followed epoch of another node.
+    /// The promised epoch of a logger, the highest epoch that a sequencer has acted on, or the followed epoch of
+    /// another node.
     pub epoch: Epoch,
     /// The end of a logger's log, or the last committed position that another node has applied.
     pub position: Position,

@@ -69,6 +69,12 @@ pub enum Fault {
     HideUnserved,
     /// After a recovery, the supervisors continue with the next epoch and term that they know to be unused.
     SkipFence,
+    /// The supervisors reserve an epoch before the granted one has started, so its voters may lack the log.
+    ReserveBeforeStart,
+    /// The supervisors reserve a later epoch than the next one, and grant epochs below it.
+    ReserveHighEpoch,
+    /// A logger's promise becomes durable only together with the first frame of that epoch.
+    PromiseWithFirstFrame,
 }
 
 impl Fault {
@@ -79,7 +85,11 @@ impl Fault {
     /// The faults that show up only under partial network failures or when a disk is rolled back.
     pub const OF_NETWORKS: [Self; 3] = [Self::LeadWhileDeaf, Self::TrustOldDisk, Self::HideUnserved];
 
-    /// All faults.
+    /// The unsafe ways to make a failover faster. Only the model checker reaches the schedules that reveal them.
+    pub const OF_MODEL: [Self; 3] =
+        [Self::ReserveBeforeStart, Self::ReserveHighEpoch, Self::PromiseWithFirstFrame];
+
+    /// All faults but those of [`Fault::OF_MODEL`].
     pub const ALL: [Self; 27] = [
         Self::AcknowledgeBeforeWriting,
         Self::ForgetPromise,

@@ -17,6 +17,7 @@ mod loggers;
 mod new_log;
 mod quarantine;
 mod quorum_loss;
+mod reservation;
 mod rollback;
 mod sequencers;
 
@@ -36,6 +37,7 @@ use wire::{Epoch, Incarnation, Nanos, NodeId, Position, Seq};
 
 pub use dispute::DisputeBlocker;
 pub use hearing::Hearing;
+pub use sequencers::MAX_SEQUENCER_LAG;
 
 /// The timeouts of a supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -164,6 +166,10 @@ pub struct Supervisor {
     fence: Option<Epoch>,
     /// See [`Supervisor::set_may_begin_log`].
     may_begin_log: bool,
+    /// See [`Supervisor::set_may_reserve`].
+    may_reserve: bool,
+    /// When the latest reservation was applied.
+    reserved_at: Nanos,
     leader: Option<LeaderProgress>,
     /// The highest sequence number that a sequencer has reported as committed.
     committed: Seq,
@@ -224,6 +230,8 @@ impl Supervisor {
             restored_at: None,
             fence: None,
             may_begin_log: true,
+            may_reserve: false,
+            reserved_at: Nanos(0),
             leader: None,
             committed: Seq(0),
             sequencer_detector: FailureDetector::new(timeouts.failover, MAX_SEQUENCER_FACTOR),
@@ -288,7 +296,7 @@ impl Supervisor {
     /// The highest epoch that the control log or any logger knows.
     #[must_use]
     pub fn highest_known_epoch(&self) -> Epoch {
-        self.control.epoch().max(self.highest_promised)
+        self.control.last_used_epoch().max(self.highest_promised)
     }
 
     /// Applies the next record of the control log. Returns false if it had no effect.
@@ -321,6 +329,8 @@ impl Supervisor {
                         has_exited: false,
                     });
                 }
+                // Every supervisor of this control log must be able to read such records now.
+                ControlRecord::Reserve { .. } => (self.reserved_at, self.may_reserve) = (now, true),
                 ControlRecord::HotEngine { .. } => self.hot_engine_since = now,
                 ControlRecord::Dispute { .. } | ControlRecord::Settle { .. } => self.disputes.reset(now),
                 ControlRecord::Instruction(_) => self.handle_accepted_instruction(now),
@@ -408,6 +418,7 @@ impl Supervisor {
             .or_else(|| self.promote_learner(now))
             .or_else(|| self.demote_removed_logger(now))
             .or_else(|| self.decide_about_engines(now))
+            .or_else(|| self.reserve_epoch(now))
             .or_else(|| self.accept_instruction(now))?;
         self.proposed = Some((record.clone(), now));
         Some(record)
@@ -438,6 +449,9 @@ impl Supervisor {
             // because only it calls `poll_proposal`, which sets `polled_at`, just before this function.
             let loss = self.quorum_loss().filter(|_| self.polled_at == now);
             self.announcements.extend(loss.cloned().map(Message::QuorumLost));
+            // A supervisor that an operator has given up cannot be the Raft leader, so its reservation expires.
+            let reserved = self.control.reservation().filter(|_| self.polled_at == now);
+            self.announcements.extend(reserved.cloned().map(Message::Reserved));
             self.announcements.extend(self.quarantine_announcement());
             self.announcements.extend(self.dispute_announcement());
             self.announcements.extend(self.quarantine_rejection(now).filter(|_| self.polled_at == now));

@@ -62,7 +62,7 @@ pub struct Started {
 impl Started {
     /// Joins the control group, the multicast group on which nodes exchange status and coordination messages.
     /// The node also uses the group to compare its clock with those of other hosts and to probe the links to
-    /// them.
+    /// them, and learns through it of a sequencer's exit.
     ///
     /// # Errors
     /// A socket cannot be opened.
@@ -71,7 +71,8 @@ impl Started {
         Ok(configuration
             .control_group(node)?
             .with_clock(configuration, node, *clock)
-            .with_probes(configuration, node))
+            .with_probes(configuration, node)
+            .with_exit_watch(configuration, node))
     }
 
     /// Generates a token that distinguishes this process from any earlier, later or concurrent process that

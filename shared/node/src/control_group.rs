@@ -2,12 +2,13 @@
 //!
 //! Every node sends heartbeats to the group. If each one were read on arrival, it would wake every other node
 //! for a message of little interest. So while the leading sequencer's heartbeats arrive, a node polls the
-//! group only once per heartbeat interval. After several are missed, or once a later epoch is granted, the
-//! node wakes for every message, because their latency determines how quickly the failover completes.
+//! group only once per heartbeat interval. After several are missed, a sequencer has exited, or a later epoch is
+//! granted, the node wakes for every message, because their latency determines how quickly the failover completes.
 
 use crate::MulticastSender;
 use crate::clock::SystemClock;
 use crate::clock_monitor::ClockMonitor;
+use crate::exit_watch::ExitWatch;
 use crate::health::Health;
 use crate::link_monitor::LinkMonitor;
 use crate::standstill::Standstill;
@@ -30,6 +31,10 @@ const MAX_LOGGED_PEERS: usize = 64;
 /// After this many missed leader heartbeats, the node wakes for every control message. Supervisors wait
 /// longer than this before they start a failover.
 const MAX_MISSED_HEARTBEATS: u64 = 3;
+
+/// After a sequencer's exit, the node wakes for every control message for this many heartbeat intervals. By then
+/// a new leader has taken over, or the missed heartbeats keep the node awake.
+const INTERVALS_AWAKE_AFTER_EXIT: u64 = 2 * MAX_MISSED_HEARTBEATS;
 
 /// A node's connection to the control group.
 #[derive(Debug)]
@@ -56,6 +61,10 @@ pub struct ControlGroup<S = DatagramSocket> {
     clock: Option<Box<ClockMonitor>>,
     /// Probes the links to other hosts. `None` if this node does not probe.
     links: Option<Box<LinkMonitor>>,
+    /// `None` for a simulated node, and for a console.
+    exit_watch: Option<ExitWatch>,
+    /// The sequencers whose exit the last poll has noticed.
+    exits: Vec<NodeId>,
     standstill: Standstill,
     announced: AnnouncedEpochs,
 }
@@ -74,6 +83,8 @@ struct ReadSchedule {
     is_leader: bool,
     /// When the group was read last.
     read_at: Nanos,
+    /// Until when every message wakes the node because a sequencer has exited.
+    awake_until: Nanos,
 }
 
 impl ReadSchedule {
@@ -114,6 +125,8 @@ impl<S: Socket> ControlGroup<S> {
             health: None,
             clock: None,
             links: None,
+            exit_watch: None,
+            exits: Vec::new(),
             standstill: Standstill::default(),
             announced: AnnouncedEpochs::default(),
         }
@@ -134,6 +147,24 @@ impl<S: Socket> ControlGroup<S> {
     #[must_use]
     pub fn with_probes(self, configuration: &Configuration, node: &NodeEntry) -> Self {
         Self { links: LinkMonitor::of(configuration, node).map(Box::new), ..self }
+    }
+
+    /// Enables watching the other sequencers' processes. If that fails, the node relies on heartbeats.
+    #[must_use]
+    pub(crate) fn with_exit_watch(self, configuration: &Configuration, node: &NodeEntry) -> Self {
+        let others = configuration.watched_sequencers().filter(|other| other.id != node.id);
+        let watch =
+            ExitWatch::start(others.map(|other| (other.id, configuration.route(other, other.address))));
+        let exit_watch = watch.inspect_err(|error| {
+            tracing::warn!(%error, "cannot watch the sequencers, so this node notices their exit only from missed heartbeats: raise the limits on threads and open files");
+        });
+        Self { exit_watch: exit_watch.ok(), ..self }
+    }
+
+    /// The sequencers whose exit the last [`ControlGroup::poll`] has noticed.
+    #[must_use]
+    pub fn exits(&self) -> &[NodeId] {
+        &self.exits
     }
 
     /// An operator-facing message that names the hosts whose large datagrams do not reach this one, if any.
@@ -224,6 +255,13 @@ impl<S: Socket> ControlGroup<S> {
     /// The socket has failed permanently.
     pub fn poll(&mut self, now: Nanos, on_message: &mut dyn FnMut(NodeId, Message)) -> io::Result<usize> {
         let granted_before = self.granted;
+        self.exits.clear();
+        self.exit_watch.iter().for_each(|watch| watch.receive(&mut self.exits));
+        if !self.exits.is_empty() {
+            self.receiver.force_read();
+            self.schedule.awake_until =
+                now.saturating_add(Nanos(INTERVALS_AWAKE_AFTER_EXIT * self.schedule.interval.0));
+        }
         if now >= self.schedule.next_read() {
             // Read the socket even if epoll has not reported data. If this process was suspended, it must see
             // the heartbeats that arrived in the meantime before concluding that another node is silent.
@@ -311,7 +349,8 @@ impl<S: Socket> ControlGroup<S> {
                 break;
             }
         }
-        let is_failing_over = granted.is_some_and(|(epoch, _)| epoch > schedule.opened);
+        let is_failing_over =
+            granted.is_some_and(|(epoch, _)| epoch > schedule.opened) || now < schedule.awake_until;
         receiver.set_wakeups(is_failing_over || !schedule.has_leader(now));
         if peer_heard && let Some(health) = self.health {
             health.record_peer(now);
@@ -353,7 +392,7 @@ impl<S: Socket> ControlGroup<S> {
     /// Whether a message has arrived that must be read at once.
     #[must_use]
     pub fn is_urgent(&self) -> bool {
-        self.receiver.may_have_data()
+        self.receiver.may_have_data() || self.exit_watch.as_ref().is_some_and(ExitWatch::may_have_exits)
     }
 
     /// When the next periodic poll is due. The node must wake by then, since routine messages do not wake it.
@@ -387,5 +426,6 @@ impl<S: Socket> ControlGroup<S> {
     /// Appends the file descriptors to poll to `out`.
     pub fn descriptors(&self, out: &mut Vec<RawFd>) {
         self.receiver.descriptors(out);
+        out.extend(self.exit_watch.as_ref().map(ExitWatch::descriptor));
     }
 }

@@ -250,4 +250,10 @@ behaviours! {
     /// A new order, or a replace that adds risk, is rejected if it has waited too long between its arrival at
     /// the gateway and its sequencing.
     rejects_old_orders since 10;
+    /// A replaced leader lets its last frames commit, and then tells its successor that it has stepped down.
+    hands_over_leadership since 10;
+    /// The supervisors reserve the next epoch for a standby, with a record that earlier releases cannot read.
+    reserves_epochs since 10;
+    /// Loggers overwrite their promise in place, in a file that earlier releases cannot read.
+    overwrites_promises since 10;
 }

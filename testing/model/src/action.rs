@@ -9,7 +9,7 @@ use crate::properties::{Coverage, CoveragePoint, Invariant, Violation};
 use crate::state::State;
 use cluster::acceptor::{LogView, PrepareOutcome};
 use cluster::planted::{Fault, planted};
-use cluster::{ChangeReason, ControlRecord, SurvivingLogger, Voter};
+use cluster::{ChangeReason, ControlRecord, Grant, SurvivingLogger, Voter};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::CommitStart;
@@ -21,6 +21,13 @@ use wire::{Ack, Command, Epoch, NodeId, Position, Seq};
 pub enum Action {
     /// The supervisors grant the next epoch. `fresh`: to a process that holds no history.
     Grant { cold: bool, fresh: bool },
+    /// The supervisors reserve the next epoch. Its holder starts it with its first [`Action::Promise`], whenever
+    /// that is, so every false suspicion is covered.
+    Reserve,
+    /// The supervisors grant the reserved epoch to its holder.
+    Activate,
+    /// A candidate that has no promise yet turns out to hold the whole log of the previous leader.
+    HoldTail { process: usize, stamp: Stamp },
     /// The supervisors record that a majority holds the epoch's first frame.
     Started { process: usize },
     /// A logger receives a candidate's request, promises, and the candidate receives its response.
@@ -86,7 +93,9 @@ pub fn possible_actions(bounds: &Bounds, state: &State, actions: &mut Vec<Action
     }
     for (logger, at) in state.loggers.iter().enumerate() {
         if state.used.crashes < bounds.crashes
-            && (at.acceptor.session().is_some() || planted(Fault::ForgetPromise))
+            && (at.acceptor.session().is_some()
+                || planted(Fault::ForgetPromise)
+                || planted(Fault::PromiseWithFirstFrame))
         {
             actions.push(Action::Crash { logger });
         }
@@ -109,7 +118,13 @@ pub fn possible_actions(bounds: &Bounds, state: &State, actions: &mut Vec<Action
 
 fn supervisors(bounds: &Bounds, state: &State, actions: &mut Vec<Action>) {
     let control = &state.control;
-    if control.epoch().0 < bounds.epochs {
+    if bounds.reserved && reservation(bounds, state).is_some_and(|record| control.clone().apply(&record)) {
+        actions.push(Action::Reserve);
+    }
+    if control.reservation().is_some() {
+        actions.push(Action::Activate);
+    }
+    if next_epoch(state).0 <= bounds.epochs {
         let no_votes = control.current_voters().is_empty();
         for cold in [false, true] {
             if cold != no_votes && !(cold && bounds.recold) {
@@ -147,6 +162,15 @@ fn candidates(bounds: &Bounds, state: &State, process: usize, actions: &mut Vec<
     }
     let Some(candidate) = at.candidate() else { return };
     let grant = &at.grant;
+    if bounds.tails
+        && candidate.tail.is_none()
+        && candidate.responses.is_empty()
+        && candidate.now == wire::Nanos(0)
+        && let Some(previous) = previous_leader(state, process)
+    {
+        let stamps = stamps(bounds, state, &state.processes[previous]).chain([Stamp::Nothing]);
+        actions.extend(stamps.map(|stamp| Action::HoldTail { process, stamp }));
+    }
     for (logger, asked) in state.loggers.iter().enumerate() {
         let answered = candidate.responses.iter().any(|(member, _)| *member == asked.voter);
         let refused =
@@ -251,6 +275,57 @@ pub(crate) fn catch<T>(run: impl FnOnce() -> Result<T, Violation>) -> Result<T, 
     })
 }
 
+/// The latest earlier leader whose log continues what a candidate holds.
+fn previous_leader(state: &State, process: usize) -> Option<usize> {
+    let at = &state.processes[process];
+    let is_previous = |other: &Process| {
+        other.epoch() < at.epoch() && other.leader().is_some() && other.log.holds(at.log.last())
+    };
+    state.processes.iter().rposition(is_previous)
+}
+
+/// The epoch of the next ordinary grant. A planted fault lets it be lower than the reserved one.
+fn next_epoch(state: &State) -> Epoch {
+    let below = Epoch(state.control.epoch().0 + 1);
+    let has_room = state.control.reservation().is_some_and(|reserved| reserved.epoch > below);
+    if planted(Fault::ReserveHighEpoch) && has_room {
+        below
+    } else {
+        Epoch(state.control.last_used_epoch().0 + 1)
+    }
+}
+
+/// The sequencer and the nonce of an epoch's process.
+fn process_of(bounds: &Bounds, epoch: Epoch) -> (NodeId, u64) {
+    (NodeId(10 + ((epoch.0 - 1) % u32::from(bounds.sequencers)) as u16), u64::from(epoch.0))
+}
+
+fn reservation(bounds: &Bounds, state: &State) -> Option<ControlRecord> {
+    let epoch = Epoch(state.control.last_used_epoch().0 + 1 + u32::from(planted(Fault::ReserveHighEpoch)));
+    let (after, (sequencer, nonce)) = (state.control.epoch(), process_of(bounds, epoch));
+    (epoch.0 <= bounds.epochs).then_some(ControlRecord::Reserve { after, epoch, sequencer, nonce })
+}
+
+fn reserve(bounds: &Bounds, state: &mut State) {
+    if reservation(bounds, state).is_some_and(|record| state.control.apply(&record))
+        && let Some(reserved) = state.control.reservation()
+    {
+        let holder = Process::new(reserved.clone(), state.released.log().clone());
+        state.processes.push(Process { was_reserved: true, ..holder });
+    }
+}
+
+fn activate(state: &mut State, coverage: &Coverage) {
+    let Some(&Grant { epoch, sequencer, nonce, .. }) = state.control.reservation() else { return };
+    if state.control.next_voters() != state.control.current_voters() {
+        coverage.record(CoveragePoint::ActivatedBeforeChange);
+    }
+    let (after, cold_start_voters, why) = (state.control.epoch(), Vec::new(), ChangeReason::Silent);
+    let is_valid =
+        state.control.apply(&ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why });
+    assert!(is_valid, "a reservation can always be activated");
+}
+
 fn promotion(state: &State, voter: Voter) -> ControlRecord {
     ControlRecord::Promote { voter, epoch: state.control.epoch() }
 }
@@ -267,6 +342,15 @@ impl Action {
     pub fn apply(self, bounds: &Bounds, state: &mut State, coverage: &Coverage) -> Result<(), Violation> {
         match self {
             Self::Grant { cold, fresh } => grant(bounds, state, cold, fresh),
+            Self::Reserve => reserve(bounds, state),
+            Self::Activate => activate(state, coverage),
+            Self::HoldTail { process, stamp } => {
+                if let Some(previous) = previous_leader(state, process) {
+                    stamp_next(state, previous, stamp)?;
+                    let tail = state.processes[previous].log.clone();
+                    state.processes[process].set_tail(tail);
+                }
+            }
             Self::Started { process } => started(state, process, coverage),
             Self::Promise { logger, process } => {
                 let at = &mut state.processes[process];
@@ -388,9 +472,8 @@ fn give_up(state: &mut State, logger: usize) {
 
 fn grant(bounds: &Bounds, state: &mut State, cold: bool, fresh: bool) {
     let after = state.control.epoch();
-    let epoch = Epoch(after.0 + 1);
-    let sequencer = NodeId(10 + ((epoch.0 - 1) % u32::from(bounds.sequencers)) as u16);
-    let nonce = u64::from(epoch.0);
+    let epoch = next_epoch(state);
+    let (sequencer, nonce) = process_of(bounds, epoch);
     let cold_start_voters =
         if cold { state.loggers.iter().map(|logger| logger.voter).collect() } else { Vec::new() };
     // A cold start over others' votes needs an operator's order, which is there.
@@ -487,6 +570,12 @@ fn cover_epoch_start(state: &State, process: usize, coverage: &Coverage) {
     if state.processes.iter().any(|other| other.epoch().0 + 1 == at.epoch().0 && other.leader().is_none()) {
         coverage.record(CoveragePoint::SkippedEpoch);
     }
+    if at.was_reserved && state.control.epoch() > at.epoch() {
+        coverage.record(CoveragePoint::ReservedBegunLate);
+    }
+    if !state.loggers.iter().any(|logger| logger.log.holds(leader.parent)) {
+        coverage.record(CoveragePoint::TailKept);
+    }
     if at.holder_timed_out {
         coverage.record(CoveragePoint::BegunAfterSilence);
     }
@@ -541,6 +630,9 @@ fn release_committed(state: &mut State, coverage: &Coverage) -> Result<(), Viola
         let epoch = process.epoch();
         while let Some(frame) = process.poll_released() {
             if state.released.add(&frame, epoch)? {
+                if epoch > state.control.epoch() {
+                    coverage.record(CoveragePoint::ReleasedBeforeActivation);
+                }
                 match epoch.0 {
                     1 => coverage.record(CoveragePoint::ReleasedIn1),
                     2 => coverage.record(CoveragePoint::ReleasedIn2),
@@ -617,7 +709,15 @@ impl fmt::Display for DescribedAction<'_> {
                 let cold = if *cold { "cold, all loggers must answer" } else { "a majority must answer" };
                 let fresh =
                     if *fresh { "a process without a history" } else { "a process with all released frames" };
-                write!(f, "epoch {} is granted to {fresh}; {cold}", state.control.epoch().0 + 1)
+                write!(f, "epoch {} is granted to {fresh}; {cold}", next_epoch(state))
+            }
+            Action::Reserve => write!(f, "the next epoch is reserved"),
+            Action::Activate => {
+                write!(f, "the reserved epoch {} is granted", state.control.last_used_epoch())
+            }
+            Action::HoldTail { process, stamp } => {
+                let new = if *stamp == Stamp::Nothing { "" } else { ", with a new frame" };
+                write!(f, "epoch {}'s candidate holds the previous leader's log{new}", epoch(process))
             }
             Action::Started { process } => write!(f, "epoch {} is recorded as started", epoch(process)),
             Action::Promise { logger: at, process } => {

@@ -34,6 +34,10 @@ pub struct Bounds {
     pub from_nothing: bool,
     /// Whether any epoch may be granted as a cold start, for which all loggers must respond.
     pub recold: bool,
+    /// Whether the next epoch may be reserved. Its holder may then start it at any time.
+    pub reserved: bool,
+    /// Whether a new candidate may also hold the previous leader's uncommitted frames.
+    pub tails: bool,
     /// Whether states that differ only in the numbers of loggers are distinct. They are if a holder may time
     /// out, or a voter may be removed.
     pub named: bool,
@@ -56,6 +60,8 @@ impl Default for Bounds {
             observer: false,
             from_nothing: false,
             recold: false,
+            reserved: false,
+            tails: false,
             named: false,
         }
     }

@@ -50,6 +50,7 @@ impl Logger {
     /// Handles a candidate's request. The response is sent once the promise is on the disk.
     pub fn prepare(&mut self, epoch: Epoch, nonce: u64) -> Option<PrepareResponse> {
         match self.acceptor.handle_prepare(epoch, nonce) {
+            PrepareOutcome::Promised(_) if planted(Fault::PromiseWithFirstFrame) => {}
             PrepareOutcome::Promised(promise) => self.promise = promise,
             PrepareOutcome::AlreadyPromised => {}
             PrepareOutcome::Refused => return None,
@@ -118,6 +119,8 @@ impl Logger {
             self.cursor = self.cursor.next();
             match self.acceptor.handle_frame(&frame.frame(), &self.log) {
                 FrameAction::Append => {
+                    // This changes nothing unless the promise was postponed by a planted fault.
+                    self.promise = self.acceptor.promise();
                     self.log.append(frame.clone());
                     return Ok(Received::Appended);
                 }

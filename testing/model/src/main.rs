@@ -54,6 +54,12 @@ struct Arguments {
     /// A cold start may be granted at any time.
     #[arg(long)]
     recold: bool,
+    /// The next epoch may be reserved.
+    #[arg(long)]
+    reserved: bool,
+    /// A candidate may hold the previous leader's uncommitted frames.
+    #[arg(long)]
+    tails: bool,
     /// Distinguish loggers by their numbers.
     #[arg(long)]
     named: bool,
@@ -83,6 +89,8 @@ fn main() -> anyhow::Result<ExitCode> {
         observer: arguments.observer,
         from_nothing: arguments.from_nothing,
         recold: arguments.recold,
+        reserved: arguments.reserved,
+        tails: arguments.tails,
         named: arguments.named,
     };
     let bounds = bounds.validated().map_err(anyhow::Error::msg)?;

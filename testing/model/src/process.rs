@@ -24,6 +24,8 @@ pub struct Process {
     pub phase: Phase,
     /// A holder has not answered while its log was fetched.
     pub holder_timed_out: bool,
+    /// Whether its epoch was reserved for it.
+    pub was_reserved: bool,
 }
 
 /// The phase of a process.
@@ -48,6 +50,8 @@ pub struct Candidate {
     pub fetching: Option<(NodeId, Position)>,
     /// The last position that it held from the start. Fetched frames follow it.
     pub base: Position,
+    /// The previous leader's log, if it holds that leader's uncommitted frames too.
+    pub tail: Option<Log>,
 }
 
 /// A leader.
@@ -70,8 +74,23 @@ impl Process {
         let mut core = Candidacy::new(grant.clone(), base, TIMEOUTS, Nanos(0));
         // The core first requests promises. The model's network keeps the request.
         while core.poll(Nanos(0)).is_some() {}
-        let candidate = Candidate { core, now: Nanos(0), responses: Vec::new(), fetching: None, base };
-        Self { grant, log, phase: Phase::Candidate(Box::new(candidate)), holder_timed_out: false }
+        let candidate =
+            Candidate { core, now: Nanos(0), responses: Vec::new(), fetching: None, base, tail: None };
+        Self {
+            grant,
+            log,
+            phase: Phase::Candidate(Box::new(candidate)),
+            holder_timed_out: false,
+            was_reserved: false,
+        }
+    }
+
+    /// Gives a new candidate the previous leader's whole log.
+    pub fn set_tail(&mut self, tail: Log) {
+        if let Phase::Candidate(candidate) = &mut self.phase {
+            candidate.core = candidate.core.clone().with_tail(tail.last());
+            candidate.tail = Some(tail);
+        }
     }
 
     /// The granted epoch.
@@ -150,6 +169,9 @@ impl Process {
                 Ok(true)
             }
             CandidateAction::BeginEpoch { parent } => {
+                if let Some(tail) = candidate.tail.take().filter(|tail| tail.last() == parent) {
+                    self.log = tail;
+                }
                 self.log.truncate_after(parent.seq);
                 self.begin(parent, released)?;
                 Ok(true)

@@ -122,11 +122,19 @@ pub enum CoveragePoint {
     ObserverReleased,
     /// The observer received an acknowledgement of an epoch that it does not follow.
     ObserverReceivedOtherEpoch,
+    /// A frame was released in a reserved epoch that the supervisors had not granted.
+    ReleasedBeforeActivation,
+    /// A reserved epoch was granted while a change of voters was pending.
+    ActivatedBeforeChange,
+    /// The holder of a reserved epoch began it although a later one had been granted.
+    ReservedBegunLate,
+    /// An epoch began with a frame that only its candidate held.
+    TailKept,
 }
 
 impl CoveragePoint {
     /// All cases.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 26] = [
         Self::TailDropped,
         Self::TailAdopted,
         Self::Truncation,
@@ -149,6 +157,10 @@ impl CoveragePoint {
         Self::ObserverVoided,
         Self::ObserverReleased,
         Self::ObserverReceivedOtherEpoch,
+        Self::ReleasedBeforeActivation,
+        Self::ActivatedBeforeChange,
+        Self::ReservedBegunLate,
+        Self::TailKept,
     ];
 }
 

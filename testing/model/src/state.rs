@@ -114,12 +114,19 @@ impl Hash for State {
         signatures.hash(state);
         (&self.control, &self.released, self.used, &self.violation).hash(state);
         for process in &self.processes {
-            (process.grant.epoch, process.grant.nonce, process.log.last(), process.holder_timed_out)
+            (
+                process.grant.epoch,
+                process.grant.nonce,
+                process.log.last(),
+                process.holder_timed_out,
+                process.was_reserved,
+            )
                 .hash(state);
             match &process.phase {
                 Phase::Candidate(candidate) => {
                     let upto = candidate.fetching.map(|(_, upto)| upto);
                     (candidate.now, candidate.base, candidate.core.held(), upto).hash(state);
+                    candidate.tail.as_ref().map(LogView::last).hash(state);
                 }
                 Phase::Leader(leader) => {
                     let follower = &leader.instant_follower;

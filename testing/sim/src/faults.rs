@@ -10,6 +10,9 @@ const OUTAGE_SEED: u64 = 0x6F75_7461_6765_7300;
 /// Seeds the generator of wrong clocks and bit rot.
 const HOST_SEED: u64 = 0x686F_7374_7300_0000;
 
+/// Seeds the generator of faults around reserved epochs.
+const RESERVATION_SEED: u64 = 0x7265_7365_7276_6500;
+
 /// A fault. Hosts are named by their index in the configuration's list of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectedFault {
@@ -71,6 +74,12 @@ pub enum InjectedFault {
     DeposeRaftLeader,
     /// The leading sequencer ends at once.
     CrashLeader,
+    /// The hosts of this set, a bit each, are told that the leading sequencer has exited. It keeps running.
+    FalseExit(u64),
+    /// The leading sequencer ends at once, and all other nodes notice its exit.
+    KillLeader,
+    /// The sequencer for which the latest epoch was reserved ends at once.
+    CrashHolder,
     /// The hot engine ends at once.
     CrashHotEngine,
     /// The leading sequencer exchanges messages with one logger and one gateway only.
@@ -213,11 +222,31 @@ pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
             if remounts { InjectedFault::RemountDisk(logger) } else { InjectedFault::UnmountDisk(logger) };
         planned.push(PlannedFault { at, lasts, fault });
     }
+    if !plan.has_makers && plan.fault_count > 0 {
+        planned.extend(reservation_faults(plan, supervisors.len()));
+    }
     if plan.has_host_faults {
         planned.extend(host_faults(plan, &loggers, &sequencers));
     }
     planned.extend(&plan.extra_faults);
     planned.sort_by_key(|planned| planned.at);
+    planned
+}
+
+/// False notices of an exit, a holder that dies at any step of its failover, and a failover without supervisors.
+fn reservation_faults(plan: &Plan, supervisors: usize) -> Vec<PlannedFault> {
+    let (mut random, mut planned) = (Random::new(plan.seed ^ RESERVATION_SEED), Vec::new());
+    for _ in 0..random.below(3) {
+        let at = random.time(Nanos::from_millis(150), plan.fault_period);
+        let soon = at.saturating_add(random.time(Nanos(0), Nanos::from_millis(4)));
+        let lasts = random.time(Nanos::from_millis(5), Nanos::from_millis(400));
+        let (first, second) = match random.below(3) {
+            0 => (InjectedFault::FalseExit(random.next()), InjectedFault::FalseExit(random.next())),
+            1 => (InjectedFault::KillLeader, InjectedFault::CrashHolder),
+            _ => (InjectedFault::CrashSupervisors(supervisors / 2 + 1), InjectedFault::KillLeader),
+        };
+        planned.extend([(at, first), (soon, second)].map(|(at, fault)| PlannedFault { at, lasts, fault }));
+    }
     planned
 }
 

@@ -156,6 +156,25 @@ impl<W: Workload> Simulation<W> {
                     self.crash_until(at, over);
                 }
             }
+            InjectedFault::FalseExit(hosts) => {
+                if let Some(at) = self.leader() {
+                    trace::count("exit reported falsely");
+                    self.report_exit(at, hosts);
+                }
+            }
+            InjectedFault::KillLeader => {
+                if let Some(at) = self.leader() {
+                    self.crash_until(at, over);
+                    self.report_exit(at, u64::MAX);
+                }
+            }
+            InjectedFault::CrashHolder => {
+                let latest = self.control.reservation().or(self.control.highest_grant());
+                if let Some(at) = latest.and_then(|grant| self.host_of(grant.sequencer)) {
+                    trace::count("holder of a reserved epoch crashed");
+                    self.crash_until(at, over);
+                }
+            }
             InjectedFault::CrashHotEngine => {
                 let hot = self.control.hot_engine().and_then(|hot| self.host_of(hot.engine));
                 if let Some(at) = hot {

@@ -310,6 +310,12 @@ impl<W: Workload> Simulation<W> {
         self.now
     }
 
+    /// The last position that any node has claimed to be committed.
+    #[must_use]
+    pub fn last_committed(&self) -> wire::Position {
+        self.checker.last()
+    }
+
     /// What the supervisors have decided, as far as the first one that runs knows.
     #[must_use]
     pub fn decisions(&self) -> Option<&cluster::ControlState> {
@@ -542,18 +548,24 @@ impl<W: Workload> Simulation<W> {
         if self.hosts[at].role == Role::Sequencer
             && (self.plan.seed + self.hosts[at].starts).is_multiple_of(2)
         {
-            self.report_exit(at);
+            // Each node misses the notice with a probability of 1 in 8.
+            let mut random = Random::new(self.plan.seed ^ self.now.0);
+            self.report_exit(at, random.next() | random.next() | random.next());
         }
     }
 
-    /// The supervisors' connections to this sequencer are closed.
-    pub(crate) fn report_exit(&mut self, sequencer: usize) {
+    /// Tells the supervisors and sequencers among `hosts`, a bit each, that this sequencer's process has exited.
+    pub(crate) fn report_exit(&mut self, sequencer: usize, hosts: u64) {
         trace::count("sequencer's connection closed");
-        for at in 0..self.hosts.len() {
-            if let Some(Process::Supervisor(node)) = &mut self.hosts[at].process {
-                node.handle_exit(self.configuration.nodes[sequencer].id);
-                self.wake(at, 0, RETRY);
+        let exited = self.configuration.nodes[sequencer].id;
+        for at in (0..self.hosts.len()).filter(|at| hosts >> at & 1 == 1) {
+            let host = &mut self.hosts[at];
+            match &mut host.process {
+                Some(Process::Supervisor(node)) => node.handle_exit(exited),
+                Some(Process::Sequencer(node)) => node.handle_exit(host.clock.read(self.now), exited),
+                _ => continue,
             }
+            self.wake(at, 0, RETRY);
         }
     }
 

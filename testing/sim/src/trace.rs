@@ -30,6 +30,10 @@ pub const INTERESTING: &[(&str, &str)] = &[
     ("sequencer replaced for its silence", ""),
     ("sequencer replaced without progress", ""),
     ("sequencer's connection closed", ""),
+    ("exit reported falsely", ""),
+    ("epoch reserved", ""),
+    ("reserved epoch started", "starting the reserved epoch"),
+    ("holder of a reserved epoch crashed", ""),
     ("epoch for other loggers", ""),
     ("cold start", ""),
     ("operator accepted a loss", ""),
@@ -249,6 +253,7 @@ pub fn count_decision(record: &ControlRecord) {
             count("epoch granted");
             reason(*why).into_iter().for_each(count);
         }
+        ControlRecord::Reserve { .. } => count("epoch reserved"),
         ControlRecord::Promote { .. } => count("learner promoted"),
         ControlRecord::HotEngine { hot, why, .. } if hot.term.0 > 1 => {
             count("engine term changed");

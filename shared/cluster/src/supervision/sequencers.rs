@@ -12,7 +12,7 @@ use wire::{Epoch, Nanos, NodeId};
 const STALLED_AFTER: u64 = 4;
 /// A sequencer counts as caught up if it lacks fewer committed commands than this. Nothing is sequenced while a
 /// candidate fetches what it lacks. The limit is well above the lag of a healthy standby at the peak rate.
-const MAX_SEQUENCER_LAG: u64 = 32_768;
+pub const MAX_SEQUENCER_LAG: u64 = 32_768;
 
 impl Supervisor {
     /// Records that a sequencer's process has exited, so that failover need not wait for the timeout. A false
@@ -44,6 +44,10 @@ impl Supervisor {
         let why = self.replacement_reason(now, grant)?;
         let (sequencer, nonce) = match why {
             ChangeReason::Membership => current,
+            // The holder has started or is about to, and any other choice would interrupt it.
+            _ if self.has_holder_started() || self.leader.is_some_and(|leader| leader.has_exited) => {
+                self.reservation_holder(now).or_else(|| self.next_sequencer(now, Some(current)))?
+            }
             _ => self.next_sequencer(now, Some(current))?,
         };
         self.grant_to(now, why, sequencer, nonce)
@@ -55,7 +59,7 @@ impl Supervisor {
         if process.is_some_and(|token| token != grant.nonce) {
             return Some(ChangeReason::Restarted);
         }
-        if now.since(leader.last_heartbeat) >= self.heartbeat_timeout(&leader) {
+        if now.since(leader.last_heartbeat) >= self.heartbeat_timeout(&leader) || self.has_holder_started() {
             return Some(ChangeReason::Silent);
         }
         if now.since(leader.last_progress) >= self.stall_timeout()
@@ -133,7 +137,7 @@ impl Supervisor {
     /// 7. is not on this supervisor's host,
     /// 8. shares a process with the hot engine,
     /// 9. has applied the most frames.
-    fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
+    pub(super) fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
             Some((*node, heartbeat))
@@ -175,6 +179,8 @@ impl Supervisor {
         let after = self.control.epoch();
         let epoch = Epoch(self.highest_known_epoch().max(self.fence.unwrap_or_default()).0 + 1);
         if !voters.is_empty() && voting >= voters.majority() {
+            let is_holder = self.reservation_holder(now) == Some((sequencer, nonce));
+            let epoch = if is_holder { self.control.last_used_epoch() } else { epoch };
             let cold_start_voters = Vec::new();
             let grant = ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why };
             return (!self.is_deaf(now)).then_some(grant);

@@ -171,7 +171,7 @@ fn tcp_addresses(node: &NodeEntry, publisher: PublisherSettings) -> [Option<Sock
 }
 
 impl Configuration {
-    /// The sequencers that accept TCP connections at their `address`, so that supervisors can detect a
+    /// The sequencers that accept TCP connections at their `address`, so that other nodes can detect a
     /// process exit by the connection closing.
     ///
     /// A cluster's only sequencer is excluded, since nothing could replace it. So is a sequencer whose port

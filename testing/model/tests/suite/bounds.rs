@@ -97,6 +97,27 @@ fn three_voters_become_two_and_one_whatever_the_others_hold() {
 }
 
 #[test]
+fn a_reserved_epoch_may_start_at_any_time_beside_cold_grants() {
+    let wanted = [CoveragePoint::ReleasedBeforeActivation, CoveragePoint::ReservedBegunLate];
+    explore(Bounds { reserved: true, recold: true, ..Bounds::default() }, &[VIEW_CHANGE, &wanted].concat());
+}
+
+#[test]
+fn a_reserved_epoch_may_start_while_a_lost_disk_changes_the_voters() {
+    let wanted = [
+        CoveragePoint::ReleasedBeforeActivation,
+        CoveragePoint::ActivatedBeforeChange,
+        CoveragePoint::LearnerStarted,
+    ];
+    explore(Bounds { reserved: true, commands: 0, losses: 1, ..Bounds::default() }, &wanted);
+}
+
+#[test]
+fn a_candidate_keeps_the_frames_that_continue_the_adopted_log() {
+    explore(Bounds { tails: true, ..Bounds::default() }, &[VIEW_CHANGE, &[CoveragePoint::TailKept]].concat());
+}
+
+#[test]
 fn every_logger_repairs_damage_at_once() {
     let wanted =
         [CoveragePoint::RepairedBesideDamage, CoveragePoint::TailDropped, CoveragePoint::ReleasedIn2];

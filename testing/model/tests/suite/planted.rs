@@ -37,7 +37,12 @@ const NOT_IN_MODEL: [Fault; 13] = [
 fn bounds_for(fault: Fault) -> Bounds {
     let bounds = Bounds { commands: 2, ..Bounds::default() };
     match fault {
-        Fault::ForgetPromise | Fault::AcknowledgeBeforeWriting => Bounds { crashes: 1, ..bounds },
+        Fault::ForgetPromise | Fault::AcknowledgeBeforeWriting | Fault::PromiseWithFirstFrame => {
+            Bounds { crashes: 1, ..bounds }
+        }
+        Fault::ReserveBeforeStart | Fault::ReserveHighEpoch => {
+            Bounds { reserved: true, losses: 1, commands: 1, ..bounds }
+        }
         Fault::CountStaleIncarnation => Bounds { losses: 1, commands: 1, ..bounds },
         Fault::ReleaseBeforeCommit | Fault::CompareSeqOnly | Fault::MixEpochs => {
             Bounds { observer: true, ..bounds }
@@ -52,7 +57,7 @@ fn bounds_for(fault: Fault) -> Bounds {
 fn every_planted_fault_is_found() {
     let mut not_found = Vec::new();
     let only = std::env::var("FAULT").ok();
-    for fault in Fault::ALL {
+    for fault in Fault::ALL.into_iter().chain(Fault::OF_MODEL) {
         if only.as_ref().is_some_and(|only| *only != format!("{fault:?}")) {
             continue;
         }

@@ -10,6 +10,7 @@ mod clusters;
 mod disk;
 #[cfg(lockstep_planted)]
 mod divergence;
+mod failover;
 mod false_alarms;
 mod forgotten_ids;
 mod host_faults;

@@ -56,6 +56,18 @@ pub fn read(configuration: &Configuration) -> anyhow::Result<Vec<Decision>> {
     Ok(decisions)
 }
 
+/// When the nodes of a role have logged a message, in the order of time.
+pub fn times_of(configuration: &Configuration, role: Role, message: &str) -> anyhow::Result<Vec<Nanos>> {
+    let mut times = Vec::new();
+    for log in logs_of(configuration, role) {
+        let log = log?;
+        let lines = log.lines().filter(|line| line.contains(message));
+        times.extend(lines.filter_map(|line| parse_timestamp(line.split(' ').next()?)));
+    }
+    times.sort();
+    Ok(times)
+}
+
 fn logs_of(configuration: &Configuration, role: Role) -> impl Iterator<Item = anyhow::Result<String>> {
     configuration.nodes_of(role).map(|node| {
         launcher::log_of(configuration, node).with_context(|| format!("cannot read the log of {}", node.name))

@@ -132,6 +132,13 @@ impl Records {
         Some(after.since(before))
     }
 
+    /// When a client that lost its connection received its next report.
+    #[must_use]
+    pub fn first_report_after(&self, lost: &Interruption) -> Option<Nanos> {
+        let reports = &self.clients.get(&lost.client)?.reports;
+        reports.iter().map(|(at, _)| *at).find(|at| *at > lost.lost_at)
+    }
+
     /// When the first request after this time was executed.
     pub(super) fn next_executed(&self, after: Nanos) -> Option<Nanos> {
         self.requests.iter().filter_map(|request| request.executed).filter(|executed| *executed > after).min()
@@ -230,7 +237,8 @@ impl Records {
     }
 
     /// The first answer, other than a refusal, to a request that was sent after a time.
-    fn first_answer(&self, after: Nanos) -> Option<Nanos> {
+    #[must_use]
+    pub fn first_answer(&self, after: Nanos) -> Option<Nanos> {
         let from = self.requests.partition_point(|request| request.sent <= after);
         let mut first: Option<Nanos> = None;
         for request in &self.requests[from..] {

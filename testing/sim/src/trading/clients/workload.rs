@@ -26,7 +26,9 @@ impl Workload for Clients {
     }
 
     fn frontend(&self, configuration: &Configuration, node: &NodeEntry) -> ExchangeFrontend {
-        let frontend = ExchangeFrontend::new(&SessionsConfig::of(configuration, node));
+        // The cache is small, so that some missed reports come from it and others from the loggers.
+        let frontend =
+            ExchangeFrontend::new(&SessionsConfig::of(configuration, node)).with_recent_events(16 << 10);
         match &self.used_ids {
             Some(index) => frontend.with_used_ids(index()),
             None => frontend,

@@ -1,12 +1,15 @@
 //! `lockstep bench failover`: how long clients receive no reports when the hot engine or the leading sequencer is killed, beside the same measurement at moments at
 //! which nothing is killed.
 
+use super::failover_steps::FailoverSteps;
+use super::moving_client::MovingClient;
 use super::{from_seconds, resting};
 use crate::chaos::command::STATUS_INTERVAL;
 use crate::chaos::decisions::snapshot_spans;
 use crate::chaos::measure::Records;
 use crate::chaos::{self, Fault, FaultKind, Round, Settings};
 use crate::goals::{Goals, Weight};
+use crate::load::fix_addresses;
 use anyhow::{Context, ensure};
 use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, binaries_beside_this_one};
@@ -27,7 +30,7 @@ const CONTROL: (Nanos, Nanos) = (Nanos::from_millis(50), Nanos::from_millis(500)
 const REPORT_EVERY: u64 = 10;
 /// The goals for the gaps beyond what is usual: a percentile and its limit. A missed one fails nothing.
 const ENGINE_GOAL: (usize, Nanos) = (99, Nanos::MILLI);
-const SEQUENCER_GOAL: (usize, Nanos) = (50, Nanos::from_millis(30));
+const SEQUENCER_GOAL: (usize, Nanos) = (50, Nanos::from_millis(8));
 
 /// What to measure.
 #[derive(Clone, Debug, clap::Args)]
@@ -190,7 +193,7 @@ fn measure(
                 seed: args.seed.wrapping_add(number),
             };
             let (gaps, acknowledged) = run
-                .run(&directory, out, shutdown)
+                .run(&directory, &mut result.steps, out, shutdown)
                 .with_context(|| format!("cluster {} with {}", number + 1, result.name))?;
             result.add(gaps, acknowledged);
             let kills = result.gaps.len();
@@ -235,6 +238,7 @@ impl ClusterRun<'_> {
     fn run(
         &self,
         directory: &Path,
+        steps: &mut FailoverSteps,
         out: &mut dyn Write,
         shutdown: &Shutdown,
     ) -> anyhow::Result<(Vec<KillGap>, u64)> {
@@ -268,12 +272,25 @@ impl ClusterRun<'_> {
             report_every: REPORT_EVERY,
             ..Settings::new(&configuration, faults, self.kills)
         };
+        let mut gateways = fix_addresses(&configuration);
+        let mut moving_clients = Vec::new();
+        for session in configuration.sessions.iter().rev().take(self.moving_clients()) {
+            moving_clients.push(MovingClient::start(session.comp_id.clone(), gateways.clone())?);
+            gateways.rotate_left(1);
+        }
         let report = chaos::run::run(Box::new(cluster), &settings, self.args.rate, directory, shutdown, out)?;
         if let Err(error) = report.goals().check() {
             write!(out, "\n{}", report.words())?;
             return Err(error);
         }
         let records = Records::read(directory)?;
+        if self.args.kill == Victim::Sequencer {
+            let moves =
+                moving_clients.into_iter().map(MovingClient::finish).collect::<anyhow::Result<Vec<_>>>()?;
+            let rounds: Vec<_> = report.rounds.iter().map(|(round, _)| round).collect();
+            let interruptions = report.load.as_ref().map_or(&[][..], |load| &load.interruptions);
+            steps.add(&configuration, &rounds, &records, (interruptions, &moves.concat()))?;
+        }
         let snapshots = snapshot_spans(&configuration)?;
         let mut rng = SmallRng::seed_from_u64(self.seed);
         let gaps = report.rounds.iter().map(|(round, _)| {
@@ -284,6 +301,11 @@ impl ClusterRun<'_> {
                 .with_context(|| format!("no reports about kill {}", round.number))
         });
         Ok((gaps.collect::<anyhow::Result<_>>()?, report.verdict.counts.acknowledged))
+    }
+
+    /// How many clients use our library beside the load: one at each gateway, if a gateway dies with the sequencer.
+    fn moving_clients(&self) -> usize {
+        if (self.args.kill, self.args.shape) == (Victim::Sequencer, Shape::ThreeHosts) { 3 } else { 0 }
     }
 
     fn plan(&self) -> LocalPlan {
@@ -298,7 +320,12 @@ impl ClusterRun<'_> {
         }
         let fillers = if resting > 0 { resting::FILLERS } else { 0 };
         let pins = (1..).zip(&self.args.pin).map(|(n, core)| (format!("engine-{n}"), *core)).collect();
-        LocalPlan { sessions: sessions + fillers, pins, more, ..LocalPlan::of(self.args.shape) }
+        LocalPlan {
+            sessions: sessions + fillers + self.moving_clients(),
+            pins,
+            more,
+            ..LocalPlan::of(self.args.shape)
+        }
     }
 }
 
@@ -336,6 +363,7 @@ struct TimeoutsResult {
     /// Lines of the section `[timing]`, and further sections.
     timing: String,
     gaps: Vec<KillGap>,
+    steps: FailoverSteps,
     /// Acknowledged orders that were checked, and found in order.
     acknowledged: u64,
 }
@@ -371,7 +399,13 @@ impl SortedGaps {
 
 impl TimeoutsResult {
     fn new(name: &str, timing: String) -> Self {
-        Self { name: name.to_owned(), timing, gaps: Vec::new(), acknowledged: 0 }
+        Self {
+            name: name.to_owned(),
+            timing,
+            gaps: Vec::new(),
+            steps: FailoverSteps::default(),
+            acknowledged: 0,
+        }
     }
 
     fn add(&mut self, gaps: Vec<KillGap>, acknowledged: u64) {
@@ -451,6 +485,7 @@ fn write_table(results: &[TimeoutsResult], victim: Victim, out: &mut dyn Write) 
             goals.add(Weight::Speed, &name, gap.0 / 1_000, format!("<{}", limit.0 / 1_000), gap < limit);
         }
     }
+    results.iter().try_for_each(|result| result.steps.write(&result.name, out))?;
     let acknowledged: u64 = results.iter().map(|result| result.acknowledged).sum();
     writeln!(
         out,

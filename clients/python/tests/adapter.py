@@ -77,7 +77,20 @@ class Adapter(unittest.TestCase):
         for order in both, trailing:
             order = exchange.fetch_order(order["id"])
             self.assertEqual((order["status"], order["average"]), ("closed", 1940))
-        for params in {"takeProfitPrice": 2100}, {"trailingPercent": 0.001}, {"trailingAmount": 5}:
+        both, _ = protected = protect()
+        repeated = [both["id"], PAIR, both["type"], both["side"], both["amount"], both["price"]]
+        for params in {"takeProfitPrice": 2100, "stopLossPrice": 1810}, {"stopLossPrice": 1820}, {"takeProfitPrice": 2150}:
+            both = exchange.edit_order(*repeated, params)
+            self.assertEqual(({name: both[name] for name in params}, both["info"].get("stopLossLimit")), (params, None))
+        for limit in 1700, 0:
+            both = exchange.edit_order(both["id"], PAIR, "limit", "sell", None, limit, {"takeProfitPrice": 2150})
+            self.assertEqual(float(both["info"].get("stopLossLimit") or 0), limit)
+        plain = exchange.create_stop_loss_order(PAIR, "market", "sell", 1, None, 1800)
+        by_amount = exchange.create_order(PAIR, "market", "sell", 1, None, {"trailingAmount": 40})
+        self.assertEqual((plain["timeInForce"], by_amount["triggerPrice"]), ("GTC", 1900))
+        for order in *protected, plain, by_amount:
+            exchange.cancel_order(order["id"])
+        for params in {"takeProfitPrice": 2100}, {"trailingPercent": 0.001}, {"trailingAmount": 0.0000001}:
             self.assertRaisesRegex(ccxt.InvalidOrder, next(iter(params)), exchange.create_order, PAIR, "market", "sell", 1, None, params)
 
     def test_a_failed_batch_does_not_hide_the_batches_before_it(self):

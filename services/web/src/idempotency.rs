@@ -63,6 +63,13 @@ impl IdempotencyKey {
         })
     }
 
+    /// A key that stands for this one together with `request`. The log's record of a mass cancel does not say what
+    /// else it did, so only the key can tell a retry from a different request.
+    pub(crate) fn for_request(&self, request: &str) -> Self {
+        let cl_ord_id = cl_ord_id_of(blake3::hash(format!("{request}\n{}", self.text).as_bytes()));
+        Self { text: self.text.clone(), cl_ord_ids: [cl_ord_id; 4] }
+    }
+
     /// The key's full text, if it must be sent along with the request because `cl_ord_id` holds only its
     /// hash.
     pub(crate) fn full_text_if_needed(&self, cl_ord_id: ClOrdId) -> Option<LongId> {

@@ -12,7 +12,7 @@ use super::orders::{CancelledAll, Orders};
 use super::problem::{Code, Problem};
 use super::trading;
 use crate::app::App;
-use crate::router::CancelScope;
+use crate::idempotency::IdempotencyKey;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::HeaderMap;
@@ -20,8 +20,8 @@ use axum::response::Response;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use wire::OrderId;
 use wire::terms::Trading;
-use wire::{InstrumentId, OrderId, Symbol};
 
 /// A participant's own kill switch.
 #[derive(Serialize, ToSchema)]
@@ -92,6 +92,7 @@ pub(super) async fn executions(
 /// Cancels the open orders of all keys and sessions of the key's participant.
 #[utoipa::path(
     delete, path = "/v1/participant/order", tag = "orders", operation_id = "cancelParticipantOrders",
+    params(("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$")),
     responses(
         (status = 200, description = "the orders were cancelled atomically", body = CancelledAll),
         errors::Malformed, errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
@@ -100,18 +101,22 @@ pub(super) async fn executions(
 pub(super) async fn cancel_all(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     // Reject all query parameters. Silently ignoring a filter would cancel more orders than the client
     // intended.
     Fields::of_query(query.as_deref())?.finish()?;
-    send(&app, trader, None, None).await
+    send(&app, trader, &headers, None, None).await
 }
 
 /// Cancels an order of any key or session of the key's participant.
 #[utoipa::path(
     delete, path = "/v1/participant/order/{id}", tag = "orders", operation_id = "cancelParticipantOrder",
-    params(("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$")),
+    params(
+        ("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$"),
+    ),
     responses(
         (status = 200, description = "the order is cancelled", body = CancelledAll),
         (status = 404, description = "the participant has no such open order"),
@@ -121,13 +126,14 @@ pub(super) async fn cancel_all(
 pub(super) async fn cancel(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     // Reject id 0, which in a mass cancel would select all orders.
     let order = whole(&id).filter(|id| *id != 0).map(OrderId);
     let order =
         order.ok_or_else(|| Problem::not_found(Code::UnknownOrder, "an order's id is a number above 0"))?;
-    send(&app, trader, Some(order), None).await.map_err(|problem| match problem.code {
+    send(&app, trader, &headers, Some(order), None).await.map_err(|problem| match problem.code {
         Code::OrderChanged => {
             Problem::not_found(Code::UnknownOrder, format!("this participant has no open order {order}"))
         }
@@ -138,6 +144,7 @@ pub(super) async fn cancel(
 /// Turns the participant's own kill switch on or off.
 #[utoipa::path(
     post, path = "/v1/participant/killSwitch", tag = "orders", operation_id = "turnKillSwitch", request_body = KillSwitch,
+    params(("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$")),
     responses(
         (status = 200, description = "the switch is set", body = CancelledAll),
         errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
@@ -146,24 +153,23 @@ pub(super) async fn cancel(
 pub(super) async fn turn_kill_switch(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_body(&body)?;
     let is_on = Fields::required("on", fields.optional_flag("on")?)?;
     fields.finish()?;
-    send(&app, trader, None, Some(if is_on { Trading::Stopped } else { Trading::Allowed })).await
+    send(&app, trader, &headers, None, Some(if is_on { Trading::Stopped } else { Trading::Allowed })).await
 }
 
 async fn send(
     app: &App,
     trader: Trader,
+    headers: &HeaderMap,
     only: Option<OrderId>,
     trading: Option<Trading>,
 ) -> Result<Response, Problem> {
-    trading::require_rules_6(app, "participant")?;
-    let scope = CancelScope::Participant { only, trading };
-    let cancelled =
-        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, InstrumentId(0), Symbol::default())
-            .await?;
+    let key = IdempotencyKey::of_header(headers)?;
+    let cancelled = trading::cancel_for_participant(app, trader, key, only, trading).await?;
     Ok(super::json(&CancelledAll { cancelled }))
 }

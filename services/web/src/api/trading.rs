@@ -31,7 +31,7 @@ use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
 use wire::event::RejectReason;
-use wire::terms::{SelfTrade, Side, Terms};
+use wire::terms::{SelfTrade, Side, Terms, Trading};
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId, Symbol};
 
 /// The most history records scanned when looking up a finished order by id.
@@ -411,11 +411,7 @@ pub(crate) async fn cancel_all(
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
     let is_remembered = key.is_some() && app.state().rules.remembers_mass_cancels();
     if key.is_some() && !is_remembered {
-        // This may be a retry of a request that another web node has just executed. Cancelling again would
-        // remove the orders placed since, so catch up with the log to detect the retry. If catching up fails,
-        // cancel anyway, because leaving the old orders in the book would be worse.
-        _ = catch_up_if_possible(app, trader).await;
-        AnsweredOrders::wait_until_reflected(app).await;
+        catch_up_with_first_attempt(app, trader).await;
     }
     let (scope, instrument, symbol) = match symbol {
         Some(symbol) => {
@@ -438,8 +434,39 @@ pub(crate) async fn cancel_all(
     cancelled(orders)
 }
 
+/// A mass cancel may be a retry of a request that another web node has just executed. Cancelling again would remove the
+/// orders placed since, so this catches up with the log. If that fails the request goes on, because leaving the old orders
+/// in the book would be worse.
+async fn catch_up_with_first_attempt(app: &App, trader: Trader) {
+    _ = catch_up_if_possible(app, trader).await;
+    AnsweredOrders::wait_until_reflected(app).await;
+}
+
+/// Cancels all orders of the key's participant, or the order `only`, and turns its kill switch if `trading` is given.
+/// Returns how many orders were cancelled; for a retry, by the first attempt.
+pub(super) async fn cancel_for_participant(
+    app: &App,
+    trader: Trader,
+    key: Option<IdempotencyKey>,
+    only: Option<OrderId>,
+    trading: Option<Trading>,
+) -> Result<u32, Problem> {
+    require_rules_6(app, "participant")?;
+    let request = format!("participant {} {}", only.map_or(0, |order| order.0), trading.map_or(0, |it| 1 + it as u8));
+    let key = key.map(|key| key.for_request(&request));
+    if key.is_some() {
+        trading_day::check(app, trader).await?;
+        catch_up_with_first_attempt(app, trader).await;
+    }
+    if let Some(ExecutedRequest::CancelledAll { orders, .. }) = find_repeated(app, trader, key.as_ref(), |_| true)? {
+        return Ok(orders);
+    }
+    let (cl_ord_id, scope) = (cl_ord_id_of(app, key.as_ref()), CancelScope::Participant { only, trading });
+    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0), Symbol::default()).await
+}
+
 /// Sends a mass cancel, and returns how many orders it has cancelled.
-pub(super) async fn mass_cancel(
+async fn mass_cancel(
     app: &App,
     trader: Trader,
     cl_ord_id: ClOrdId,

@@ -98,3 +98,26 @@ fn errors_name_the_field() {
         }
     }
 }
+
+#[test]
+fn a_retried_cancel_or_kill_switch_of_a_participant_spares_newer_orders() {
+    let test = exchange(1, "");
+    let trader = &test.traders[0];
+    let send = |method, path: &str, key, body| {
+        let answer = trader.request(method, path, Some(key), body);
+        assert_eq!(answer.status, 200, "{answer:?}");
+        answer.body["cancelled"].clone()
+    };
+    let one = format!("/v1/participant/order/{}", order_id(&place(trader, &sell("220", "1"))));
+    assert_eq!([send("DELETE", &one, "a", ""), send("DELETE", &one, "a", "")], [1, 1]);
+    let (all, switch) = ("/v1/participant/order", "/v1/participant/killSwitch");
+    for (method, route, body) in [("DELETE", all, ""), ("POST", switch, r#"{"on": true}"#)] {
+        place(trader, &sell("220", "1"));
+        // The same key with another request is no retry.
+        assert_eq!(send(method, route, "a", body), 1);
+        send("POST", switch, method, r#"{"on": false}"#);
+        let newer = place(trader, &sell("230", "1"));
+        assert_eq!(send(method, route, "a", body), 1);
+        assert_eq!(trader.request("DELETE", &path(&newer), None, "").status, 200, "it was still open");
+    }
+}

@@ -74,8 +74,12 @@ impl SinceRules7 {
     /// A customer's effective terms, with defaults filled in. Participant 0 gives the terms for new
     /// customers.
     pub(crate) fn terms_of(&self, customer: ParticipantId) -> CustomerTerms {
-        let set = |of| self.terms.get(&of).map_or(CustomerTerms::UNSET, |stored| stored.0);
-        set(customer).or(set(ParticipantId(0))).or(CustomerTerms::INITIAL)
+        self.terms_set_for(customer).or(self.terms_set_for(ParticipantId(0))).or(CustomerTerms::INITIAL)
+    }
+
+    /// The terms as an operator has set them, without the defaults.
+    pub(crate) fn terms_set_for(&self, customer: ParticipantId) -> CustomerTerms {
+        self.terms.get(&customer).map_or(CustomerTerms::UNSET, |stored| stored.0)
     }
 }
 

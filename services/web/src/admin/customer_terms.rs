@@ -22,7 +22,7 @@ choice!(
 );
 
 requests! {
-    /// Replaces one customer's terms, or the defaults for all customers. Omitted fields revert to their
+    /// Replaces one customer's terms, or the defaults for all customers. Omitted quotas revert to their
     /// defaults.
     pub(super) struct ChangeTerms {
         /// The customer's participant number. Omit it to set the defaults.
@@ -37,7 +37,7 @@ requests! {
         holds: Option<u32>,
         /// The maximum number of valid API keys, checked when the customer creates one.
         keys: Option<u32>,
-        /// The default self-trade prevention mode.
+        /// The default self-trade prevention mode. If it is omitted, it stays as it is.
         self_trade: Option<CustomerSelfTrade>,
     }
 
@@ -109,7 +109,8 @@ impl Action for ChangeTerms {
         let [accounts, holdings, open_orders, holds, keys] =
             [self.accounts, self.holdings, self.open_orders, self.holds, self.keys]
                 .map(Option::unwrap_or_default);
-        let self_trade = self.self_trade.map_or(terms::SelfTrade::Allow, Into::into);
+        let before = context.state.directory.rules_7.terms_set_for(participant);
+        let self_trade = self.self_trade.map_or(before.self_trade, Into::into);
         let terms = CustomerTerms { accounts, holdings, open_orders, holds, keys, self_trade };
         Ok(AdminCommand::of_extra(&SetCustomerTerms { participant, terms, act: context.attribution }))
     }

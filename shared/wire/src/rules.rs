@@ -256,4 +256,6 @@ behaviours! {
     reserves_epochs since 10;
     /// Loggers overwrite their promise in place, in a file that earlier releases cannot read.
     overwrites_promises since 10;
+    /// An order is validated before the orders of an unfinished mass cancel that it would meet are reported.
+    validates_before_reporting since 10;
 }

@@ -149,9 +149,8 @@ impl Exchange {
             None => {
                 let side = { command.terms }.side;
                 self.check_target(&target, &key, instrument, side, context).and_then(|slot| {
-                    let Order { ladder, participant, .. } = self.orders.order(slot);
-                    if ladder == LadderKind::Book {
-                        self.report_crossed(&command.terms, |_| participant, context);
+                    if !self.pending_cancels.is_empty() {
+                        self.report_crossed_by_replace(slot, &command.terms, context)?;
                     }
                     let change = self.check_replacement(slot, &command.terms, context)?;
                     if context.is_too_old && self.adds_risk(slot, &change, context) {
@@ -243,6 +242,27 @@ impl Exchange {
             );
             self.route_order(&mut order, &market, Arrival::Replaced, context);
         }
+    }
+
+    /// Reports the pending orders that the replaced order would meet, unless the replace is invalid anyway.
+    #[cold]
+    fn report_crossed_by_replace(
+        &mut self,
+        slot: Slot,
+        terms: &Terms,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
+        if self.rules.validates_before_reporting()
+            && let Err(reason) = self.check_replacement(slot, terms, context)
+            && reason != RejectReason::WouldTake
+        {
+            return Err(reason);
+        }
+        let Order { ladder, participant, .. } = self.orders.order(slot);
+        if ladder == LadderKind::Book {
+            self.report_crossed(terms, |_| participant, context);
+        }
+        Ok(())
     }
 
     /// Whether the order stays open, and the replace has riskier terms or sets a stop condition.

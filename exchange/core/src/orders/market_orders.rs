@@ -82,6 +82,9 @@ impl Exchange {
             if found.qty == taker.qty || !accepts(side, taker.limit, price) || price < low || price > high {
                 break;
             }
+            if self.tradable(level).next().is_none() {
+                continue;
+            }
             let (available, continues) = self.offered_at(level, taker, market);
             let wanted = available.min(taker.qty.0 - found.qty.0);
             let paid_for = |Money(amount)| {
@@ -98,15 +101,25 @@ impl Exchange {
         found
     }
 
+    /// The orders of a level, without those that a mass cancel has marked.
+    fn tradable(&self, level: &Level) -> impl Iterator<Item = Slot> {
+        self.orders.queue(level).filter(|slot| !self.pending_cancels.has(*slot))
+    }
+
     /// The quantity that the taker can match at this level under self-trade prevention, and whether it can
     /// continue to the next level.
     fn offered_at(&self, level: &Level, taker: &Taker<'_>, market: &MatchingTerms) -> (u64, bool) {
         let is_own = |slot: &Slot| self.orders.tag(*slot) == taker.participant.0;
         let mode = self.self_trade_of(taker.participant, taker.terms.self_trade);
-        if mode == SelfTrade::Allow || !self.orders.queue(level).any(|slot| is_own(&slot)) {
-            return (level.total().0, true);
+        let queue = self.tradable(level);
+        if mode == SelfTrade::Allow || !self.tradable(level).any(|slot| is_own(&slot)) {
+            let total = if self.pending_cancels.is_empty() {
+                level.total().0
+            } else {
+                queue.map(|slot| self.orders.leaves(slot).0).sum()
+            };
+            return (total, true);
         }
-        let queue = self.orders.queue(level);
         match (mode, market.algorithm) {
             _ if !self.rules.counts_orders_before_an_own_one() => (0, false),
             (SelfTrade::CancelOldest, _) => {

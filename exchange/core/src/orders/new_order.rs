@@ -84,7 +84,8 @@ impl Exchange {
     pub(crate) fn new_order(&mut self, command: &NewOrder, context: &mut CommandContext<'_>) {
         #[cfg(lockstep_planted)]
         let command = &self.read_order(command);
-        if !checks::is_stop(&command.terms) {
+        let may_meet_pending = !self.pending_cancels.is_empty() && !checks::is_stop(&command.terms);
+        if may_meet_pending && !self.rules.validates_before_reporting() {
             self.report_crossed(
                 &command.terms,
                 |exchange| exchange.sessions.participant(command.session),
@@ -103,13 +104,11 @@ impl Exchange {
         };
         let terms = checks::normalize(&command.terms);
         let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
-        let admission = match self.check_new_order(
-            command,
-            &terms,
-            rejection.map_or(Ok(condition), Err),
-            &key,
-            context,
-        ) {
+        let mut checked = self.check_new_order(command, &terms, rejection.map_or(Ok(condition), Err), &key, context);
+        if may_meet_pending && self.rules.validates_before_reporting() {
+            self.report_crossed_if_valid(&mut checked, command, &terms, condition, context);
+        }
+        let admission = match checked {
             Ok(admission) => admission,
             Err(Rejection { reason, original }) => {
                 return self.report_rejection(command, reason, original, context);
@@ -123,6 +122,23 @@ impl Exchange {
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         self.report_change(context, order.addressee(), order.subject(), &Accepted { order: order.view });
         self.route_order(&mut order, &admission.market, Arrival::New, context);
+    }
+
+    /// Reports the pending orders that a valid order would meet, and checks it again: without them it may have lost its
+    /// holding, or may no longer take liquidity.
+    #[cold]
+    fn report_crossed_if_valid(
+        &mut self,
+        checked: &mut Result<Admission, Rejection>,
+        &NewOrder { session, account, .. }: &NewOrder,
+        terms: &Terms,
+        condition: StopCondition,
+        context: &mut CommandContext<'_>,
+    ) {
+        if matches!(checked, Ok(_) | Err(Rejection { reason: RejectReason::WouldTake, .. })) {
+            self.report_crossed(terms, |exchange| exchange.sessions.participant(session), context);
+            *checked = self.check_terms(session, account, terms, condition, context).map_err(Rejection::from);
+        }
     }
 
     /// Creates an order that has passed its checks, records its ClOrdID as used, and reserves its funds or

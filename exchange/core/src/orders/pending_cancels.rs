@@ -270,7 +270,7 @@ impl Exchange {
     }
 
     /// Goes through the price levels within the order's limit, until other participants' orders that can trade
-    /// would fill it. An order by amount has no quantity yet, and could meet any level.
+    /// would fill it. Before rules version 10, an order by amount has no quantity yet, and could meet any level.
     #[cold]
     fn find_crossed(&self, terms: &Terms, participant: ParticipantId) -> Vec<Slot> {
         let mut crossed = Vec::new();

@@ -257,7 +257,12 @@ impl Model {
             )
             .and_then(|old| {
                 let asked = Ask::of(&c.terms);
+                // The age is judged last, and so does not count here.
+                let is_too_old = std::mem::take(&mut self.is_too_old);
+                let is_valid = matches!(self.replaced(&old, c), Ok(_) | Err(RejectReason::WouldTake));
+                self.is_too_old = is_too_old;
                 if old.ladder == LadderKind::Book
+                    && (is_valid || self.rules < 10)
                     && (asked.instrument, asked.side) == (old.ask.instrument, old.ask.side)
                 {
                     self.report_crossed(&asked, old.participant);

@@ -42,7 +42,9 @@ impl Model {
             if self.fault == Some(Fault::FillOrKillIgnoresHidden) { o.shown } else { o.leaves() }
         };
         let mut offer = Offer::default();
-        for level in self.book(instrument, order.ask.side.opposite()).chunk_by(|a, b| a.limit == b.limit) {
+        let mut book = self.book(instrument, order.ask.side.opposite());
+        book.retain(|o| self.pending_reason(o.id).is_none());
+        for level in book.chunk_by(|a, b| a.limit == b.limit) {
             let price = level[0].limit;
             if offer.qty == most || !order.accepts(price) || !self.is_in_corridors(order, price) {
                 break;

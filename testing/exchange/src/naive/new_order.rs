@@ -340,7 +340,7 @@ impl Model {
     }
 
     pub(super) fn new_order(&mut self, c: &NewOrder) {
-        if !Ask::of(&c.terms).is_stop() {
+        if self.rules < 10 && !Ask::of(&c.terms).is_stop() {
             self.report_crossed(&Ask::of(&c.terms), self.participant_of(c.session));
         }
         let completed = self
@@ -349,7 +349,12 @@ impl Model {
         let with =
             |(ask, _): (Ask, _)| Terms { qty: Qty(ask.qty), stop_price: wire::Price(ask.stop), ..c.terms };
         let c = &NewOrder { terms: completed.map_or(c.terms, with), ..*c };
-        match self.check_new(c, completed.map(|(_, condition)| condition)) {
+        let condition = completed.map(|(_, condition)| condition);
+        let is_valid = matches!(self.check_new(c, condition), Ok(_) | Err((RejectReason::WouldTake, _)));
+        if self.rules >= 10 && is_valid && !Ask::of(&c.terms).is_stop() {
+            self.report_crossed(&Ask::of(&c.terms), self.participant_of(c.session));
+        }
+        match self.check_new(c, condition) {
             Ok(order) => self.accept(order),
             Err((reason, original)) => {
                 let order = Self::rejected_view(c);

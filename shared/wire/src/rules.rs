@@ -256,6 +256,9 @@ behaviours! {
     reserves_epochs since 10;
     /// Loggers overwrite their promise in place, in a file that earlier releases cannot read.
     overwrites_promises since 10;
+    /// A replace of an order with a stop-loss, or of a trailing stop, keeps the terms that it does not name, and is
+    /// rejected if it names one that would have no effect or would disable the stop.
+    keeps_unnamed_terms since 10;
     /// An order is validated before the orders of an unfinished mass cancel that it would meet are reported.
     validates_before_reporting since 10;
 }

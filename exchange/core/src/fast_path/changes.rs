@@ -108,7 +108,8 @@ impl Exchange {
         require!(!record.has_rare_terms());
         let order = record.without_rare_terms();
         let own = order.terms();
-        require!(is_plain(terms) && stays(terms) && is_plain(own) && stays(own));
+        // An order on this path has no stop condition, so it does not matter which terms the request has named.
+        require!(is_plain(&wire::command::Terms { reserved: [0; 3], ..*terms }) && stays(terms) && is_plain(own) && stays(own));
         require!(!order.id().is_quote() && qty > { order.view.cum });
         let (instrument, level) = self.allowed_terms(terms)?;
         let market = &instrument.market;

@@ -17,7 +17,7 @@ use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::expiry::{Expiry, Timer};
 use crate::orders::market_orders::{Taker, Valuation};
 use crate::orders::new_order::Arrival;
-use crate::orders::stop_conditions::StopCondition;
+use crate::orders::stop_conditions::{StopCondition, keep_unnamed};
 use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
 use wire::attachment::{NamedOrder, TooOld};
@@ -442,7 +442,12 @@ impl Exchange {
     ) -> Result<Replacement, RejectReason> {
         let order = self.orders.order(slot);
         let own = order.terms();
-        let mut terms = checks::normalize(requested);
+        let (had, mut condition) = (self.condition_of(slot), StopCondition::of(context.attachments));
+        let mut terms = *requested;
+        if !had.is_none() && self.rules.keeps_unnamed_terms() {
+            keep_unnamed(&mut terms, &mut condition, own, had);
+        }
+        let mut terms = checks::normalize(&terms);
         let stays =
             |time| matches!(time, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let (was, is) = (own.time_in_force, terms.time_in_force);
@@ -456,7 +461,6 @@ impl Exchange {
         // The minimum quantity applies only when an order is first entered, so leave it out of the checks on
         // a replace.
         terms.min_qty = Qty(0);
-        let (had, mut condition) = (self.condition_of(slot), StopCondition::of(context.attachments));
         if !had.is_none() || !condition.is_none() {
             condition = self.replaced_condition(slot, condition, &mut terms)?;
         }
@@ -499,6 +503,10 @@ impl Exchange {
         if let Some(stop_loss) = condition.stop_loss.filter(|stop_loss| stop_loss.is_triggered == 0) {
             let before = had.stop_loss.map(|before: StopLoss| before.as_stop(own));
             self.check_stop_loss(instrument, stop_loss, &terms, before.as_ref())?;
+            let passes = had.stop_loss.is_some_and(|before| stop_loss.passes_its_limit(before, terms.side));
+            if passes && self.rules.keeps_unnamed_terms() {
+                return Err(RejectReason::StopPriceRefused);
+            }
         }
         if !self.rules.forgets_old_ids() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);

@@ -12,8 +12,8 @@ use crate::orders::{LadderKind, Order, accepts, checks};
 use book::Slot;
 use wire::command::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
-use wire::stops::{StopLoss, Trail, TrailedStop};
-use wire::{Attachments, ClOrdId, Price, Qty};
+use wire::stops::{StopLoss, Trail, TrailedStop, Unnamed};
+use wire::{Attachments, ClOrdId, Nanos, Price, Qty};
 
 /// What an order has beyond its terms. At most one of the two is valid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,6 +59,35 @@ impl StopCondition {
             _ => false,
         };
         fits_type && is_plain && matches!(terms.time_in_force, Day | GoodTillCancel | GoodTillDate)
+    }
+}
+
+/// Gives a replace request the order's own terms wherever it names none. A distance that it repeats keeps the size of
+/// its ticks, although the last price may lie in another band by now.
+#[cold]
+pub(crate) fn keep_unnamed(terms: &mut Terms, condition: &mut StopCondition, own: &Terms, had: StopCondition) {
+    if Unnamed::TIME_IN_FORCE.is_in(terms) {
+        terms.time_in_force = own.time_in_force;
+        if { terms.expire } == Nanos(0) {
+            terms.expire = own.expire;
+        }
+    }
+    if Unnamed::POST_ONLY.is_in(terms) {
+        terms.post_only = own.post_only;
+    }
+    if Unnamed::SELF_TRADE.is_in(terms) {
+        terms.self_trade = own.self_trade;
+    }
+    if let Some((stop_loss, own)) = condition.stop_loss.as_mut().zip(had.stop_loss) {
+        if Unnamed::STOP_LOSS_PRICE.is_in(terms) {
+            stop_loss.stop_price = own.stop_price;
+        }
+        if Unnamed::STOP_LOSS_LIMIT.is_in(terms) {
+            stop_loss.limit = own.limit;
+        }
+    }
+    if let Some((trail, own)) = condition.trail.as_mut().zip(had.trail) {
+        trail.tick = if { trail.ticks } == { own.ticks } { own.tick } else { Price(0) };
     }
 }
 
@@ -117,8 +146,13 @@ impl Exchange {
             terms.stop_price = self.orders.order(slot).terms().stop_price;
             return Ok(own);
         }
-        let trail = requested.trail.map(|trail| Trail { tick: Price(0), ..trail });
-        let condition = if requested.is_none() { own } else { StopCondition { trail, ..requested } };
+        let mut condition = if requested.is_none() { own } else { requested };
+        if !self.rules.keeps_unnamed_terms() {
+            condition.trail = requested.trail.map(|trail| Trail { tick: Price(0), ..trail }).or(own.trail);
+        } else if requested.is_none() && { terms.stop_price } != Price(0) {
+            // Only a trailing stop can have a stop price here, which the client cannot move.
+            return Err(RejectReason::StopPriceRefused);
+        }
         self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))
     }
 
@@ -131,7 +165,11 @@ impl Exchange {
         terms: &Terms,
         before: Option<&Terms>,
     ) -> Result<(), RejectReason> {
-        checks::check_stop_loss(instrument, stop_loss, terms, |stop| self.check_further_terms(stop, before))
+        checks::check_stop_loss(instrument, stop_loss, terms, |stop| self.check_further_terms(stop, before))?;
+        if self.rules.keeps_unnamed_terms() && stop_loss.has_unreachable_limit(terms) {
+            return Err(RejectReason::StopPriceRefused);
+        }
+        Ok(())
     }
 
     /// Returns a copy of the attachments `echo` with this condition, and releases `echo`.

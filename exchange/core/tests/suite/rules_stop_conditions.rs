@@ -5,7 +5,7 @@ use test_exchange::support::{
     venue_under, venue_with, with_terms,
 };
 use wire::command::{NewOrder, OrderType, Phase, Side, TimeInForce, Transfer};
-use wire::stops::{StopLoss, Trail};
+use wire::stops::{StopLoss, Trail, Unnamed};
 use wire::{Price, Rules};
 
 /// Trades a lot at `price`, and returns the events that follow the trade's own three.
@@ -75,6 +75,24 @@ fn the_last_price_must_lie_between_the_two_prices() {
     // A replace that does not mention the stop-loss keeps it.
     assert_eq!(venue.run(&replace(ALICE, "c", "a", Side::Sell, 10, 110)), ["c replaces a"]);
     assert_eq!(trade(&mut venue, 90)[0], "c leaves the book");
+}
+
+#[test]
+fn a_replace_keeps_the_terms_that_it_does_not_name() {
+    let mut venue = trading_at_100();
+    let lasting = with_terms(order(ALICE, "a", Side::Sell, 10, 120), |terms| terms.time_in_force = TimeInForce::GoodTillCancel);
+    protect(&mut venue, &lasting, 90, 85);
+    let mut change = |id, stop_price| {
+        let mut request = replace(ALICE, id, "a", Side::Sell, 10, 120);
+        Unnamed::TIME_IN_FORCE.add_to(&mut request.terms);
+        Unnamed::STOP_LOSS_LIMIT.add_to(&mut request.terms);
+        lines(&venue.send_with(&request, &StopLoss::new(Price(stop_price), Price(0))))
+    };
+    assert_eq!(change("b", 80), ["b refused: StopPriceRefused"], "it would pass its limit");
+    assert_eq!(change("c", 95), ["c replaces a"]);
+    // This would cancel a day order.
+    venue.go_through(&[Phase::Closed, Phase::PreOpen, Phase::Continuous]);
+    assert_eq!(trade(&mut venue, 95), ["c leaves the book", "c triggered at 85"]);
 }
 
 #[test]

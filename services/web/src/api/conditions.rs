@@ -100,6 +100,8 @@ impl ConditionFields {
     /// Fails unless an order with these folded terms has the condition that these fields change.
     pub(super) fn check_change(self, terms: &Terms, changes_stop_price: bool) -> Result<(), Problem> {
         match Condition::of(terms) {
+            // A client may send a trailing stop back as it was reported. Its stop price then moves nothing.
+            Some(Condition::Trail(_)) if self.is_trailing() && !self.has_stop_loss() => Ok(()),
             Some(_) if changes_stop_price => Err(unsupported(
                 "stopPrice",
                 "change this order's stopLossPrice, trailingTicks or trailingBasisPoints instead",
@@ -128,6 +130,13 @@ impl ConditionFields {
     }
 }
 
+/// Whether an order's limit and its stop-loss lie on the proper sides of the last price.
+fn surrounds_last_price(terms: &Terms, stop_loss: StopLoss, last: Price) -> bool {
+    let (limit, stop) = (terms.price, stop_loss.stop_price);
+    let last = if last == Price(0) { limit } else { last };
+    if terms.side == Side::Sell { stop < last && last <= limit } else { limit <= last && last < stop }
+}
+
 /// The error for an order with a condition that the engine has rejected, if the condition is the likely cause.
 pub(super) fn explain(state: &ExchangeState, folded: &Terms, reason: RejectReason) -> Option<Problem> {
     let instrument = state.orders.instrument(folded.instrument)?;
@@ -153,6 +162,15 @@ pub(super) fn explain(state: &ExchangeState, folded: &Terms, reason: RejectReaso
                 Code::InvalidStopPrice,
                 "stopLossPrice must be above zero and a multiple of the tick".to_owned(),
             )
+        }
+        (Condition::StopLoss(stop_loss), RejectReason::StopPriceRefused)
+            if state.rules.keeps_unnamed_terms() && { stop_loss.limit } != Price(0) && surrounds_last_price(folded, stop_loss, instrument.last) =>
+        {
+            let side = if folded.side == Side::Sell { "below" } else { "above" };
+            let detail = format!(
+                "stopLossLimit must be {side} price, and a change must not move stopLossPrice past it: give another stopLossLimit, or 0 for none"
+            );
+            (STOP_LOSS_LIMIT, Code::InvalidStopPrice, detail)
         }
         (Condition::StopLoss(_), RejectReason::StopPriceRefused) => {
             let (stop, limit) =
@@ -180,6 +198,9 @@ pub(super) fn preview(state: &ExchangeState, folded: &Terms) -> Result<(Terms, O
     let scale = u64::try_from(state.ledger.value(&instrument.terms, Price(1), wire::Qty(1))).unwrap_or(1);
     let checks = exchange::InstrumentChecks::new(&instrument.terms, &market, instrument.reference, scale);
     let checked = match condition {
+        Condition::StopLoss(stop_loss) if state.rules.keeps_unnamed_terms() && stop_loss.has_unreachable_limit(&terms) => {
+            checks.check_stop_loss(stop_loss, &terms, last).and(Err(RejectReason::StopPriceRefused))
+        }
         Condition::StopLoss(stop_loss) => checks
             .check_stop_loss(stop_loss, &terms, last)
             .map(|()| (terms, Some(stop_loss.highest_price(terms.price)))),

@@ -325,7 +325,7 @@ async fn change_known(
     let mut changed = Box::new(known.clone());
     changed.json.set_prices(terms, decimals);
     changed.terms = terms;
-    let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals);
+    let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals, app.state().rules);
     alter(app, trader, id, key.as_ref(), changed, ReplaceOrCancel { symbol, kind }, &is_same).await
 }
 

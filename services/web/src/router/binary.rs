@@ -195,7 +195,7 @@ fn message(
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) =
         (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
-    if let RequestKind::New(folded, _) | RequestKind::Replace(_, folded, _) = kind
+    if let RequestKind::New(folded, _) | RequestKind::Replace(_, folded, ..) = kind
         && let (terms, Some(condition)) = Condition::unfold(folded)
     {
         let (terms, stop_loss, trail) = match condition {
@@ -245,7 +245,7 @@ fn message(
             CancelOrder { instrument, side, order_id, on_behalf_of, request_id, original_id: text(order) }
                 .into()
         }
-        RequestKind::Replace(order, terms, _) => {
+        RequestKind::Replace(order, terms, ..) => {
             ReplaceOrder { terms: terms.into(), order_id, on_behalf_of, request_id, original_id: text(order) }
                 .into()
         }

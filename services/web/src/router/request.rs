@@ -41,8 +41,8 @@ pub(crate) enum RequestKind {
     NewForAmount(Terms, Decimals, (Money, u8)),
     /// OrderCancelRequest (F) for the order with this ClOrdID.
     Cancel(ClOrdId),
-    /// OrderCancelReplaceRequest (G) for the order with this ClOrdID, with its new terms.
-    Replace(ClOrdId, Terms, Decimals),
+    /// OrderCancelReplaceRequest (G) for the order with this ClOrdID, with its new terms and the active rules.
+    Replace(ClOrdId, Terms, Decimals, wire::Rules),
     /// OrderMassCancelRequest (q) for all open orders of the session, or for those of
     /// [`ExchangeRequest::symbol`].
     CancelAll(CancelScope),
@@ -124,9 +124,15 @@ impl ExchangeRequest {
             fields.timestamp(tags::TRANSACT_TIME, now);
         }
         match &self.kind {
-            RequestKind::New(terms, decimals) | RequestKind::Replace(_, terms, decimals) => {
+            RequestKind::New(terms, decimals) | RequestKind::Replace(_, terms, decimals, _) => {
                 fields.decimal(tags::ORDER_QTY, { terms.qty }.0, decimals.qty);
                 write_terms(fields, terms, *decimals);
+                // Without this tag the order would keep a limit that the change removes.
+                if matches!(self.kind, RequestKind::Replace(.., rules) if rules.keeps_unnamed_terms())
+                    && let Some(Condition::StopLoss(StopLoss { limit: wire::Price(0), is_triggered: 0, .. })) = Condition::of(terms)
+                {
+                    fields.u64(tags::STOP_LOSS_LIMIT_PX, 0);
+                }
             }
             RequestKind::NewForAmount(terms, decimals, (money, digits)) => {
                 fields.str(tags::CASH_ORDER_QTY, &amount(money.0, *digits));

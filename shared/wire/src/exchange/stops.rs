@@ -50,6 +50,21 @@ impl StopLoss {
         Terms { order_type, post_only, price: self.limit, stop_price: self.stop_price, ..*terms }
     }
 
+    /// Whether this stop-loss's limit is at or beyond that of its order, where a triggered order would not trade.
+    #[must_use]
+    pub fn has_unreachable_limit(self, terms: &Terms) -> bool {
+        let (own, of_order) = (self.limit, terms.price);
+        own != Price(0) && if terms.side == Side::Buy { own <= of_order } else { own >= of_order }
+    }
+
+    /// Whether a change from `before` moves the stop price past a limit that stays as it is.
+    #[must_use]
+    pub fn passes_its_limit(self, before: Self, side: Side) -> bool {
+        let is_past = |Self { stop_price, limit, .. }| if side == Side::Buy { stop_price > limit } else { stop_price < limit };
+        let limit = self.limit;
+        limit != Price(0) && limit == { before.limit } && is_past(self) && !is_past(before)
+    }
+
     /// The highest of an order's three prices, at which a buy reserves funds.
     #[must_use]
     pub fn highest_price(self, limit: Price) -> Price {
@@ -108,6 +123,36 @@ impl Trail {
             .filter(|exact| best.0 > 0 && (1..=MAX_PRICE.0).contains(&exact.0))?;
         let tick = market.tick_at(exact).0;
         Some(Price(if side == Side::Buy { exact.0 + tick - 1 } else { exact.0 } / tick * tick))
+    }
+}
+
+/// The terms that a replace request does not name, and for which the gateway has filled in defaults. An order with a
+/// stop-loss and a trailing stop keep their own instead. This is the first reserved byte of the request's terms, since an
+/// attachment would keep ordinary replaces off the fast path. Since rules version 10.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Unnamed(u8);
+
+impl Unnamed {
+    /// The time in force, and the expiry unless the request has one.
+    pub const TIME_IN_FORCE: Self = Self(1);
+    /// Whether the order may take liquidity.
+    pub const POST_ONLY: Self = Self(2);
+    /// The self-trade prevention.
+    pub const SELF_TRADE: Self = Self(4);
+    /// The stop price in the request's [`StopLoss`].
+    pub const STOP_LOSS_PRICE: Self = Self(8);
+    /// The limit in the request's [`StopLoss`].
+    pub const STOP_LOSS_LIMIT: Self = Self(16);
+
+    /// Whether a request with these terms leaves this term unnamed.
+    #[must_use]
+    pub const fn is_in(self, requested: &Terms) -> bool {
+        requested.reserved[0] & self.0 != 0
+    }
+
+    /// Marks this term as unnamed in a request.
+    pub const fn add_to(self, requested: &mut Terms) {
+        requested.reserved[0] |= self.0;
     }
 }
 

@@ -298,7 +298,7 @@ pub struct Terms {
     pub self_trade: SelfTrade,
     /// Whether it may take liquidity.
     pub post_only: PostOnly,
-    /// Reserved; written as zero.
+    /// Written as zero, except for the [unnamed terms](crate::stops::Unnamed) of a replace request.
     pub reserved: [u8; 3],
     /// The limit price; 0 for none.
     pub price: Price,

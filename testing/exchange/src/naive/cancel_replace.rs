@@ -1,6 +1,7 @@
 //! §9: cancel, replace, mass cancel.
 
 use super::forgetting::Found;
+use super::stop_conditions::Condition;
 use super::order::{Ask, LadderKind, Order};
 use super::slices::Unreported;
 use super::{ClOrdIdUse, Fault, Model};
@@ -166,7 +167,13 @@ impl Model {
 
     /// The changed order, and whether it keeps its priority.
     fn replaced(&self, old: &Order, c: &ReplaceOrder) -> Result<(Order, bool), RejectReason> {
+        let unnamed = if self.rules >= 10 && old.condition != Condition::None { c.terms.reserved[0] } else { 0 };
         let mut asked = Ask::of(&c.terms);
+        if unnamed & 1 != 0 {
+            (asked.tif, asked.expire) = (old.ask.tif, if asked.expire == 0 { old.ask.expire } else { asked.expire });
+        }
+        asked.post_only = if unnamed & 2 == 0 { asked.post_only } else { old.ask.post_only };
+        asked.self_trade = if unnamed & 4 == 0 { asked.self_trade } else { old.ask.self_trade };
         let until_it_ends =
             |tif| matches!(tif, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let same_life = asked.tif == old.ask.tif || (until_it_ends(asked.tif) && until_it_ends(old.ask.tif));
@@ -177,7 +184,7 @@ impl Model {
             return Err(RejectReason::OrderMismatch);
         }
         asked.min = 0;
-        let (mut asked, condition) = self.requested_condition(asked, Some(old))?;
+        let (mut asked, condition) = self.requested_condition(asked, Some(old), unnamed)?;
         self.check_terms(&asked)?;
         self.check_tick_table(&asked, Some(&old.ask))?;
         let is_filled = asked.qty <= old.cum;

@@ -345,7 +345,7 @@ impl Model {
         }
         let completed = self
             .quantity_of(c)
-            .and_then(|qty| self.requested_condition(Ask { qty, ..Ask::of(&c.terms) }, None));
+            .and_then(|qty| self.requested_condition(Ask { qty, ..Ask::of(&c.terms) }, None, 0));
         let with =
             |(ask, _): (Ask, _)| Terms { qty: Qty(ask.qty), stop_price: wire::Price(ask.stop), ..c.terms };
         let c = &NewOrder { terms: completed.map_or(c.terms, with), ..*c };

@@ -17,8 +17,9 @@ pub(super) enum Condition {
         stop: i64,
         limit: i64,
     },
-    /// One of the two distances is 0. Once a trade has reached the stop, `best` stays as it is.
+    /// One of `ticks` and `basis_points` is 0, and `distance` is the price of the ticks. Once a trade has reached the stop, `best` stays as it is.
     Trail {
+        ticks: u32,
         distance: i64,
         basis_points: i64,
         best: i64,
@@ -69,11 +70,12 @@ fn reaches(side: Side, stop: i64, (low, high): (i64, i64)) -> bool {
 
 impl Model {
     /// The condition that the current command gives an order, and its terms with the first stop price of a trailing
-    /// stop. `old` is the order that is replaced.
+    /// stop. `old` is the order that is replaced, and `unnamed` has a bit for each term that it keeps.
     pub(super) fn requested_condition(
         &self,
         mut ask: Ask,
         old: Option<&Order>,
+        unnamed: u8,
     ) -> Result<(Ask, Condition), RejectReason> {
         let (stop_loss, trail) =
             (self.attached.get().value::<StopLoss>(), self.attached.get().value::<Trail>());
@@ -90,6 +92,9 @@ impl Model {
             }
             _ => return Err(RejectReason::OrderMismatch),
         }
+        if self.rules >= 10 && ask.is_stop() && ask.stop != 0 && (stop_loss, trail) == (None, None) {
+            return Err(RejectReason::StopPriceRefused);
+        }
         let last = self.instruments.get(&ask.instrument.0).ok_or(RejectReason::UnknownInstrument)?.last;
         let bands = &self.markets[&ask.instrument.0].ticks;
         let tick_at = |price: i64| {
@@ -99,16 +104,24 @@ impl Model {
         let condition = match (stop_loss, trail) {
             (None, None) => had,
             (Some(StopLoss { stop_price, limit, is_triggered: 0 }), None) => {
-                Condition::StopLoss { stop: stop_price.0, limit: limit.0 }
+                let own = if let Condition::StopLoss { stop, limit } = had { (stop, limit) } else { (0, 0) };
+                Condition::StopLoss {
+                    stop: if unnamed & 8 == 0 { stop_price.0 } else { own.0 },
+                    limit: if unnamed & 16 == 0 { limit.0 } else { own.1 },
+                }
             }
             (None, Some(Trail { ticks: ticks @ 1.., basis_points: 0, .. })) => Condition::Trail {
-                distance: i64::from(ticks) * tick_at(last),
+                ticks,
+                distance: match had {
+                    Condition::Trail { ticks: own, distance, .. } if self.rules >= 10 && own == ticks => distance,
+                    _ => i64::from(ticks) * tick_at(last),
+                },
                 basis_points: 0,
                 best,
                 is_reached: false,
             },
             (None, Some(Trail { ticks: 0, basis_points: basis_points @ 1..10_000, .. })) => {
-                Condition::Trail { distance: 0, basis_points: basis_points.into(), best, is_reached: false }
+                Condition::Trail { ticks: 0, distance: 0, basis_points: basis_points.into(), best, is_reached: false }
             }
             _ => return Err(RejectReason::UnsupportedOrder),
         };
@@ -143,7 +156,14 @@ impl Model {
             Side::Buy => order.limit <= last && last < stop.stop,
             Side::Sell => stop.stop < last && last <= order.limit,
         };
-        if is_between { Ok(()) } else { Err(RejectReason::StopPriceRefused) }
+        // A sell's prices, or the negated ones of a buy.
+        let sign = if stop.side == Side::Sell { 1 } else { -1 };
+        let is_past = |ask: &Ask| sign * ask.stop < sign * ask.price;
+        let before = old.and_then(Order::stop_loss_ask).filter(|before| before.price == stop.price);
+        let is_disabled = self.rules >= 10
+            && stop.has_limit()
+            && (sign * stop.price >= sign * order.limit || is_past(&stop) && before.is_some_and(|before| !is_past(&before)));
+        if is_between && !is_disabled { Ok(()) } else { Err(RejectReason::StopPriceRefused) }
     }
 
     /// Tells the trailing stops of a new last price. It can reach them only if `triggers`.

@@ -149,8 +149,17 @@ pub(super) fn with_rules_9(command: OwnedCommand, model: &Model, d: &mut Draw) -
             OrderType::Stop if d.one_in(2) => command.with(&trail(d)),
             _ => command,
         },
-        OwnedCommand::ReplaceOrder(replace) => {
-            match model.conditions_of(replace.session, replace.orig_cl_ord_id) {
+        OwnedCommand::ReplaceOrder(mut replace) => {
+            let conditions = model.conditions_of(replace.session, replace.orig_cl_ord_id);
+            if conditions != (false, false) {
+                // Leave some terms unnamed, and mostly the stop price of a trailing stop too.
+                replace.terms.reserved[0] = d.below(32) as u8;
+                if !d.one_in(4) {
+                    replace.terms.stop_price = Price(0);
+                }
+            }
+            let command = OwnedCommand::from(replace);
+            match conditions {
                 _ if d.one_in(2) => command,
                 (true, _) => command.with(&stop_loss(&{ replace.terms }, d)),
                 (_, true) => command.with(&trail(d)),

@@ -462,8 +462,11 @@ fn replace(
         })
     };
     let side = read_side(message, instruments.rules)?.map_err(rejected)?;
-    let terms = order::read_terms(message, side, context)?.map_err(rejected)?;
+    let mut terms = order::read_terms(message, side, context)?.map_err(rejected)?;
     stop_conditions::read(message, &terms, instruments, attached)?.map_err(rejected)?;
+    if instruments.rules.keeps_unnamed_terms() {
+        stop_conditions::mark_unnamed(&mut terms, |tag| message.get(tag).is_some());
+    }
     Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
 }
 

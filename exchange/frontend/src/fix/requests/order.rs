@@ -35,6 +35,7 @@ pub(super) fn read_terms(
         Ok(kind) => kind,
         Err(problem) => return Ok(Err(problem)),
     };
+    let keeps_unnamed = stop_conditions::keeps_unnamed(message, instruments.rules);
     let expire = match time_in_force {
         TimeInForce::GoodTillDate => match read_expiry(message, calendar)? {
             Some(expire) => expire,
@@ -43,6 +44,8 @@ pub(super) fn read_terms(
                 return Ok(Err((RejectReason::ExpiryRefused, text.to_owned())));
             }
         },
+        // The order may be good till date, and stay so.
+        _ if keeps_unnamed && message.get(tags::TIME_IN_FORCE).is_none() => read_expiry(message, calendar)?.unwrap_or(Nanos(0)),
         _ => Nanos(0),
     };
     let self_trade = read_self_trade(message)?.unwrap_or(self_trade);
@@ -67,6 +70,8 @@ pub(super) fn read_terms(
         let stop_price = match order_type {
             OrderType::Market | OrderType::Limit => Price(0),
             _ if stop_conditions::is_trailing(message) => Price(0),
+            // The order may be a trailing stop. The engine rejects any other.
+            OrderType::Stop if keeps_unnamed && message.get(tags::STOP_PX).is_none() => Price(0),
             OrderType::Stop | OrderType::StopLimit => fields.price(&STOP_PRICE)?,
         };
         Ok(Terms {

@@ -6,8 +6,8 @@ use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, tags};
 use wire::command::{OrderType, Terms};
 use wire::event::RejectReason;
-use wire::stops::{StopLoss, Trail};
-use wire::{AttachmentBuffer, Price};
+use wire::stops::{StopLoss, Trail, Unnamed};
+use wire::{AttachmentBuffer, Price, Rules};
 
 const STOP_LOSS: NumberField = NumberField::of_stop(tags::STOP_LOSS_PX, "StopLossPx(5054)");
 const STOP_LOSS_LIMIT: NumberField = NumberField::of_stop(tags::STOP_LOSS_LIMIT_PX, "StopLossLimitPx(5055)");
@@ -22,6 +22,31 @@ fn has_stop_loss(message: &Message<'_>) -> bool {
 
 pub(super) fn has_condition(message: &Message<'_>) -> bool {
     is_trailing(message) || has_stop_loss(message)
+}
+
+fn is_replace(message: &Message<'_>) -> bool {
+    message.msg_type() == b"G"
+}
+
+/// Whether this is a replace, for which the engine fills in the order's own terms where it names none.
+pub(super) fn keeps_unnamed(message: &Message<'_>, rules: Rules) -> bool {
+    is_replace(message) && rules.keeps_unnamed_terms()
+}
+
+/// Marks the terms whose tags a replace lacks.
+#[inline]
+pub(super) fn mark_unnamed(terms: &mut Terms, has_tag: impl Fn(u32) -> bool) {
+    for (tag, term) in [
+        (tags::TIME_IN_FORCE, Unnamed::TIME_IN_FORCE),
+        (tags::EXEC_INST, Unnamed::POST_ONLY),
+        (tags::SELF_MATCH_PREVENTION_INSTRUCTION, Unnamed::SELF_TRADE),
+        (tags::STOP_LOSS_PX, Unnamed::STOP_LOSS_PRICE),
+        (tags::STOP_LOSS_LIMIT_PX, Unnamed::STOP_LOSS_LIMIT),
+    ] {
+        if !has_tag(tag) {
+            term.add_to(terms);
+        }
+    }
 }
 
 /// Attaches the condition of an order with these terms, if it has one.
@@ -47,7 +72,8 @@ pub(super) fn read(
         let [ticks, basis_points] = [distance(tags::TRAIL_TICKS)?, distance(tags::TRAIL_BASIS_POINTS)?];
         let trail = u32::try_from(ticks).ok().zip(u32::try_from(basis_points).ok());
         match trail.map(|(ticks, basis_points)| Trail { ticks, basis_points, tick: Price(0) }) {
-            _ if terms.order_type != OrderType::Stop || message.get(tags::STOP_PX).is_some() => {
+            // A replace may repeat the StopPx of the order's report, which moves nothing.
+            _ if terms.order_type != OrderType::Stop || message.get(tags::STOP_PX).is_some() && !is_replace(message) => {
                 return unsupported(
                     "TrailTicks(5056) and TrailBasisPoints(5057) need OrdType(40)=3 without StopPx(99)",
                 );
@@ -63,8 +89,11 @@ pub(super) fn read(
     }
     let fields = NumberReader { message, instrument };
     let limit = message.get(tags::STOP_LOSS_LIMIT_PX).map(|_| fields.price(&STOP_LOSS_LIMIT)).transpose();
-    match fields.price(&STOP_LOSS).and_then(|stop_price| Ok((stop_price, limit?))) {
-        Ok((_, Some(Price(..=0)))) => {
+    let keeps_stop_price = keeps_unnamed(message, instruments.rules) && message.get(tags::STOP_LOSS_PX).is_none();
+    let stop_price = if keeps_stop_price { Ok(Price(0)) } else { fields.price(&STOP_LOSS) };
+    match stop_price.and_then(|stop_price| Ok((stop_price, limit?))) {
+        // In a replace, 0 removes the limit.
+        Ok((_, Some(Price(limit)))) if limit < 0 || limit == 0 && !is_replace(message) => {
             Ok(Err((RejectReason::PriceNotPositive, "StopLossLimitPx(5055) must be above 0".to_owned())))
         }
         Ok((stop_price, limit)) => {

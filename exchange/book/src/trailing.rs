@@ -3,15 +3,16 @@
 //! Each stop follows the best price since its entry. An older stop has seen every price that a newer one has,
 //! so the stops, in the order of their entry, form consecutive *groups* with one best price each. A new best
 //! price merges the newest groups, and touches no stop. Within a group, the stop with the shortest distance
-//! triggers first, and a segment tree over all stops finds it.
+//! triggers first, and a segment tree over all stops finds it. A bust can give an older stop a worse best price than a
+//! newer one. The stops are then sorted again.
 //!
 //! | call | cost |
 //! |---|---|
 //! | `follow` | the logarithm of the number of groups, for each group that it merges. An entry adds one group at most |
 //! | `insert`, `remove`, `pop_reached` | the logarithm of the number of stops; amortized for `insert` |
 
-use std::collections::BTreeSet;
-use wire::stops::Trail;
+use std::collections::{BTreeMap, BTreeSet};
+use wire::stops::{MovedStop, Trail};
 use wire::terms::Side;
 use wire::{OrderId, Price};
 
@@ -38,11 +39,12 @@ struct Group {
 #[derive(Clone, Debug)]
 pub struct TrailingStops<T> {
     side: Side,
-    /// By ascending order id. A removed stop keeps its index until the next compaction.
+    /// By best price, the best first. A removed stop keeps its index until the next compaction.
     stops: Vec<(OrderId, Option<(Trail, T)>)>,
+    indexes: BTreeMap<OrderId, usize>,
     /// The segment tree. The second half has a leaf for each index, and node `n` covers nodes `2n` and `2n + 1`.
     tree: Vec<Nearest>,
-    /// Oldest first. Each has a better best price than the next.
+    /// Each has a better best price than the next.
     groups: Vec<Group>,
     /// The groups that have stops, as (rank of the first stop price, index).
     by_stop: BTreeSet<(i64, usize)>,
@@ -52,7 +54,19 @@ impl<T: Copy> TrailingStops<T> {
     /// No stops, for orders on `side`.
     #[must_use]
     pub fn new(side: Side) -> Self {
-        Self { side, stops: Vec::new(), tree: Vec::new(), groups: Vec::new(), by_stop: BTreeSet::new() }
+        Self { side, stops: Vec::new(), indexes: BTreeMap::new(), tree: Vec::new(), groups: Vec::new(), by_stop: BTreeSet::new() }
+    }
+
+    /// These stops, each with its distance, best price and value. There is room for as many again.
+    #[must_use]
+    pub fn of(side: Side, mut stops: Vec<(OrderId, Trail, Price, T)>) -> Self {
+        let leaves = (2 * stops.len() + 1).next_power_of_two();
+        let mut all = Self { tree: vec![[NO_STOP; 2]; 2 * leaves], ..Self::new(side) };
+        stops.sort_by_key(|(_, _, best, _)| std::cmp::Reverse(all.rank(*best)));
+        for (order, trail, best, value) in stops {
+            all.append(order, trail, best, value);
+        }
+        all
     }
 
     /// Whether there are no stops.
@@ -68,32 +82,33 @@ impl<T: Copy> TrailingStops<T> {
     }
 
     /// Adds a stop. If the same order was removed since the last stop was added, it returns with the best price
-    /// that it had. Otherwise its id must be the highest so far, and `best` no better than an older stop's.
+    /// that it had. A `best` that is better than another stop's costs a sort of all stops.
     pub fn insert(&mut self, order: OrderId, trail: Trail, best: Price, value: T) {
-        let index = self.index_of(order).unwrap_or_else(|| self.append(order, best));
-        self.set(index, Some((trail, value)));
+        let is_last = self.groups.last().is_none_or(|last| self.rank(best) <= self.rank(last.best));
+        if let Some(index) = self.index_of(order) {
+            self.set(index, Some((trail, value)));
+        } else if is_last && self.stops.len() < self.tree.len() / 2 {
+            self.append(order, trail, best, value);
+        } else {
+            *self = Self::of(self.side, self.iter().chain([(order, trail, best, value)]).collect());
+        }
     }
 
-    fn append(&mut self, order: OrderId, best: Price) -> usize {
-        if self.stops.len() == self.tree.len() / 2 {
-            self.compact();
-        }
-        debug_assert!(self.stops.last().is_none_or(|(last, _)| *last < order), "stops enter by ascending id");
-        self.follow(best);
+    fn append(&mut self, order: OrderId, trail: Trail, best: Price, value: T) {
         if self.groups.last().is_none_or(|newest| newest.best != best) {
             self.groups.push(Group { start: self.stops.len(), best, nearest: [NO_STOP; 2], listed: None });
         }
+        self.indexes.insert(order, self.stops.len());
         self.stops.push((order, None));
-        self.stops.len() - 1
+        self.set(self.stops.len() - 1, Some((trail, value)));
     }
 
-    /// Drops the removed stops, and makes room for as many as remain.
-    fn compact(&mut self) {
-        let open: Vec<_> = self.iter().collect();
-        let leaves = (2 * open.len() + 1).next_power_of_two();
-        *self = Self { tree: vec![[NO_STOP; 2]; 2 * leaves], ..Self::new(self.side) };
-        for (order, trail, best, value) in open {
-            self.insert(order, trail, best, value);
+    /// Gives stops other best prices. Orders without a stop on this side are ignored.
+    pub fn move_to(&mut self, moved: &[MovedStop]) {
+        let moved: BTreeMap<_, _> = moved.iter().map(|stop| (stop.order, stop.best)).collect();
+        if moved.keys().any(|order| self.get(*order).is_some()) {
+            let stops = self.iter().map(|(order, trail, best, value)| (order, trail, *moved.get(&order).unwrap_or(&best), value));
+            *self = Self::of(self.side, stops.collect());
         }
     }
 
@@ -113,8 +128,8 @@ impl<T: Copy> TrailingStops<T> {
 
     /// All stops by ascending order id, each with its distance, best price and value.
     pub fn iter(&self) -> impl Iterator<Item = (OrderId, Trail, Price, T)> + Clone {
-        self.stops.iter().enumerate().filter_map(|(index, (order, stop))| {
-            stop.map(|(trail, value)| (*order, trail, self.groups[self.group_of(index)].best, value))
+        self.indexes.iter().filter_map(|(order, &index)| {
+            self.stops[index].1.map(|(trail, value)| (*order, trail, self.groups[self.group_of(index)].best, value))
         })
     }
 
@@ -150,7 +165,7 @@ impl<T: Copy> TrailingStops<T> {
     }
 
     fn index_of(&self, order: OrderId) -> Option<usize> {
-        self.stops.binary_search_by_key(&order, |(order, _)| *order).ok()
+        self.indexes.get(&order).copied()
     }
 
     fn group_of(&self, index: usize) -> usize {

@@ -25,6 +25,7 @@ use crate::orders::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::pending_cancels::PendingCancels;
 use crate::orders::recent_mass_cancels::RecentMassCancels;
 use crate::orders::stop_index::StopIndex;
+use crate::orders::trailed_prices::TrailStart;
 use crate::orders::trades::Trades;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
 use crate::quotes::protection::Protections;
@@ -571,6 +572,10 @@ impl Exchange {
                 if self.rules.isolates_customers() && !before.isolates_customers() {
                     self.find_customers(context);
                     self.instruments.numbers().for_each(|id| self.watch_market_buys(id));
+                }
+                if self.rules.busts_move_stops_back() && !before.busts_move_stops_back() {
+                    // Earlier snapshots do not say where the stops began, so they keep what they have reached.
+                    self.stop_index.change_starts(|_, _, best| Some(TrailStart::new(best, self.trades.last)));
                 }
                 if self.rules.frees_holdings_at_once() {
                     self.free_unused_holdings();

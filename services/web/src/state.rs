@@ -237,7 +237,7 @@ impl ExchangeState {
             _ => None,
         };
         if let Ok(data) = event.data() {
-            self.conditions.apply(event, &data, &outcome, &self.orders);
+            self.conditions.apply(event, &data, &outcome, &self.orders, self.rules);
             self.market_buys.apply(&data, &outcome, &self.orders, self.market.books());
         }
         let history = &mut self.history;

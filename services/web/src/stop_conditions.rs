@@ -14,7 +14,7 @@ use wire::attachment::LastPrice;
 use wire::event::{EventData, OrderView};
 use wire::stops::{StopLoss, Trail, TrailedStop};
 use wire::terms::{Side, Terms};
-use wire::{Attachments, Event, InstrumentId, OrderId, Price, Qty};
+use wire::{AttachmentKind, Attachments, Event, InstrumentId, OrderId, Price, Qty, Rules};
 
 /// What an order has beyond the engine's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,9 +124,15 @@ impl StopConditions {
         data: &EventData<'_>,
         outcome: &Outcome,
         orders: &OrderManager,
+        rules: Rules,
     ) {
         let last_price = match (data, outcome) {
             (_, Outcome::Filled { after, price, .. }) => Some((after.terms.instrument, *price)),
+            (EventData::BandsChanged(body), _) if rules.busts_move_stops_back() => {
+                let moved = event.attachments().list(AttachmentKind::MovedStops);
+                self.trailing.get_mut(&{ body.instrument }).into_iter().flatten().for_each(|side| side.move_to(moved));
+                None
+            }
             (EventData::BandsChanged(body), _) => {
                 event.attachments().value().map(|LastPrice(price)| (body.instrument, price))
             }
@@ -176,10 +182,14 @@ impl Persist for StopConditions {
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut conditions =
             Self { folded: from.read()?, finished: from.read::<Vec<_>>()?.into(), ..Self::default() };
+        let mut sides = BTreeMap::<_, Vec<_>>::new();
         for (order, tick, best) in from.read::<Vec<(OrderId, Price, Price)>>()? {
             let known = conditions.folded.get(&order).map(|terms| Condition::unfold(*terms));
             let Some((terms, Some(Condition::Trail(trail)))) = known else { return Err(from.malformed()) };
-            conditions.side(terms.instrument, terms.side).insert(order, Trail { tick, ..trail }, best, ());
+            sides.entry((terms.instrument, terms.side)).or_default().push((order, Trail { tick, ..trail }, best, ()));
+        }
+        for ((instrument, side), stops) in sides {
+            *conditions.side(instrument, side) = TrailingStops::of(side, stops);
         }
         Ok(conditions)
     }

@@ -215,6 +215,8 @@ pub enum AttachmentKind {
     EndOfSlice = 0xC8,
     /// [`TooOld`].
     TooOld = 0xC9,
+    /// The [`MovedStop`](crate::stops::MovedStop)s of a bust or correction.
+    MovedStops = 0xCA,
 }
 
 /// An attachment with a fixed layout.

@@ -256,6 +256,8 @@ behaviours! {
     reserves_epochs since 10;
     /// Loggers overwrite their promise in place, in a file that earlier releases cannot read.
     overwrites_promises since 10;
+    /// After a bust or correction, a trailing stop follows only its starting price and the trades that still stand.
+    busts_move_stops_back since 10;
     /// A replace of an order with a stop-loss, or of a trailing stop, keeps the terms that it does not name, and is
     /// rejected if it names one that would have no effect or would disable the stop.
     keeps_unnamed_terms since 10;

@@ -10,6 +10,7 @@ use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::CancelResult;
 use crate::orders::{Order, checks};
 use wire::attachment::KeepPhases;
+use crate::orders::trailed_prices::TrailStart;
 use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification,
     TimeInForce, Trading, Verification,
@@ -228,6 +229,7 @@ impl Exchange {
                 self.echoes.release(party.echo);
             }
         }
+        self.stop_index.change_starts(|_, start, secured| Some(TrailStart { secured, ..start }));
         self.trades.end_day();
         Ok(())
     }

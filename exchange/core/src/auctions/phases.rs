@@ -103,7 +103,7 @@ impl Exchange {
                 let instrument = *self.instruments.existing(id);
                 context.traded_range = (instrument.last.0 != 0).then_some((instrument.last, instrument.last));
                 if instrument.last.0 != 0 {
-                    self.stop_index.handle_trades(id, instrument.last, instrument.last);
+                    self.stop_index.fix_reached(id, instrument.last);
                 }
                 self.trigger_stops(&instrument.market, context);
             }

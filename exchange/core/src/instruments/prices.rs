@@ -10,8 +10,10 @@ use wire::auction::PriceControls;
 use wire::command::{OperatorAction, Side};
 use wire::event::{BandsChanged, RejectReason};
 use wire::extra::SetReference;
+use wire::stops::MovedStop;
 use wire::terms::MAX_PRICE;
-use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, Price, Rules, TradeId};
+use wire::{AttachmentBuffer, AttachmentKind, ExtraCommandKind, InstrumentId, Price, Rules, TradeId};
+use zerocopy::IntoBytes;
 
 /// An unbounded corridor, for instruments that have none configured.
 pub(crate) const ANY_PRICE: (Price, Price) = (Price(0), Price(i64::MAX));
@@ -155,8 +157,18 @@ impl Exchange {
             (instrument.last, instrument.reference) = (last.price, reference);
             instrument.announce_bands(act, context);
             context.events.attach(AttachmentBuffer::of(&LastPrice(last.price)).get());
-            if last.price != Price(0) {
+            if last.price != Price(0) && !self.rules.busts_move_stops_back() {
                 self.stop_index.follow(id, last.price);
+            }
+        }
+        if self.rules.busts_move_stops_back() {
+            let standing = self.trades.iter().filter(|trade| trade.instrument == id && !trade.busted);
+            let moved = self.stop_index.follow_again(id, &standing.map(|trade| (trade.trade, trade.price)));
+            for stops in moved.chunks(MovedStop::PER_EVENT) {
+                instrument.announce_bands(act, context);
+                let mut attached = AttachmentBuffer::default();
+                attached.add_bytes(AttachmentKind::MovedStops, stops.as_bytes());
+                context.events.attach(attached.get());
             }
         }
     }

@@ -508,6 +508,9 @@ impl Exchange {
             if !oldest.busted {
                 let settled = DatedPrice { price: oldest.price, trade: oldest.trade };
                 self.instruments.existing(oldest.instrument).prices.settled = settled;
+                if !self.stop_index.is_empty() {
+                    self.stop_index.settle(oldest.instrument, oldest.trade, oldest.price);
+                }
             }
         }
     }

@@ -21,6 +21,7 @@ pub(crate) mod status;
 pub(crate) mod stop_conditions;
 pub(crate) mod stop_index;
 pub(crate) mod trades;
+pub(crate) mod trailed_prices;
 
 use crate::accounts::HoldingId;
 use crate::collections::index::HashIndex;

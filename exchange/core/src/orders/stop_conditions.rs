@@ -8,6 +8,7 @@ use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::echoes::EchoId;
 use crate::orders::new_order::Arrival;
 use crate::orders::stop_index::IndexedOrder;
+use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{LadderKind, Order, accepts, checks};
 use book::Slot;
 use wire::command::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
@@ -153,7 +154,15 @@ impl Exchange {
             // Only a trailing stop can have a stop price here, which the client cannot move.
             return Err(RejectReason::StopPriceRefused);
         }
-        self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))
+        let condition = self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))?;
+        let Some(start) = self.stop_index.start_of(order).filter(|_| self.rules.busts_move_stops_back()) else {
+            return Ok(condition);
+        };
+        // The stop price in the terms decides the order's place on the ladder and its protection price. A bust could not
+        // move those back, so they follow from the starting price, once the current stop price is known to wait.
+        let instrument = self.instruments.get(order.instrument).ok_or(RejectReason::UnknownInstrument)?;
+        checks::check_stop_waits(instrument, terms, self.rules)?;
+        self.complete_condition(condition, terms, Some(start.price))
     }
 
     /// Runs [`checks::check_stop_loss`]. For a replace, `before` holds the terms of the former stop.
@@ -193,13 +202,14 @@ impl Exchange {
         } else if let Some(trail) =
             condition.trail.filter(|_| self.orders.order(slot).ladder == LadderKind::Stop)
         {
-            self.stop_index.add_trailing(order, trail, self.instruments.existing(order.instrument).last);
+            let start = TrailStart::new(self.instruments.existing(order.instrument).last, self.trades.last);
+            self.stop_index.add_trailing(order, trail, start);
         }
     }
 
     /// Adds a trailing stop from a snapshot to the index. Returns `None` if the order is not a trailing stop.
     pub(crate) fn restore_trailing_stop(&mut self, slot: Slot, best: Price) -> Option<()> {
-        self.stop_index.add_trailing(self.indexed(slot), self.condition_of(slot).trail?, best);
+        self.stop_index.add_trailing(self.indexed(slot), self.condition_of(slot).trail?, TrailStart::new(best, self.trades.last));
         Some(())
     }
 

@@ -143,6 +143,7 @@ mod markets;
 mod rules_6;
 mod rules_7;
 mod rules_9;
+mod rules_10;
 
 /// A one-byte boolean. Any value other than 0 or 1 fails to decode.
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]

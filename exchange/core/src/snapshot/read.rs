@@ -133,7 +133,7 @@ impl Exchange {
             exchange.read_rules_9(from)?;
         }
         if head.version >= 14 {
-            exchange.max_order_age = read_record(from, "maximum order age")?;
+            exchange.read_rules_10(from)?;
         }
         exchange.accounts.count_holdings();
         exchange.scratch = Scratch::default();

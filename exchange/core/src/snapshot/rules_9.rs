@@ -3,6 +3,7 @@
 use super::{SnapshotError, read_section, write_section};
 use crate::exchange::Exchange;
 use crate::orders::pending_cancels::{CancelResult, PendingCancel};
+use crate::orders::stop_index::trigger_rank;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
 use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
@@ -121,12 +122,16 @@ impl Exchange {
             }
         }
         // Within a side, the records are in ascending order.
-        let mut latest = BTreeMap::new();
+        let (mut latest, mut stops) = (BTreeMap::new(), Vec::new());
         read_section(from, "trailing stops", |TrailingStopRecord { order, best }| {
             let slot = trailing.remove(&order)?;
             let record = self.orders.record(slot);
             let earlier = latest.insert((record.instrument(), record.side()), order);
-            (earlier < Some(order) && best > Price(0)).then(|| self.restore_trailing_stop(slot, best))?
-        })
+            (earlier < Some(order) && best > Price(0)).then(|| stops.push((trigger_rank(record.side(), best), slot, best)))
+        })?;
+        // In any other order, each stop could cost a sort of all the others.
+        stops.sort_by_key(|(rank, ..)| *rank);
+        let restored = stops.into_iter().try_for_each(|(_, slot, best)| self.restore_trailing_stop(slot, best));
+        restored.ok_or(SnapshotError::Record { section: "trailing stops" })
     }
 }

@@ -175,7 +175,7 @@ impl Exchange {
             self.write_rules_9(to)?;
         }
         if version >= 14 {
-            to.write_all(self.max_order_age.as_bytes())?;
+            self.write_rules_10(to)?;
         }
         Ok(())
     }

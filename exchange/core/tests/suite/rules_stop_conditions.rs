@@ -131,8 +131,36 @@ fn a_trailing_stop_follows_the_best_price_since_its_entry_without_events() {
 }
 
 #[test]
-fn a_bust_does_not_move_a_stop_back() {
+fn a_bust_moves_a_stop_back_to_the_best_trade_that_stands() {
     let mut venue = trading_at_100();
+    trail(&mut venue, "a", 4, 0);
+    trade(&mut venue, 120);
+    trade(&mut venue, 500);
+    // A replace must not fix the stop at the price that is about to be busted.
+    let mut request = replace(ALICE, "b", "a", Side::Sell, 10, 0);
+    (request.terms.order_type, request.terms.time_in_force) = (OrderType::Stop, TimeInForce::GoodTillCancel);
+    assert_eq!(venue.run(&request), ["b replaces a"]);
+    venue.bust(3);
+    assert!(trade(&mut venue, 105).is_empty());
+    venue.send(&order(BOB, "bid", Side::Buy, 10, 95));
+    assert_eq!(trade(&mut venue, 100), ["b triggered", "bid filled 10 at 95 (Maker)", "b filled 10 at 95 (Taker)"]);
+    venue.audit();
+}
+
+#[test]
+fn the_bust_of_an_earlier_trade_moves_no_stop() {
+    let mut venue = trading_at_100();
+    trail(&mut venue, "old", 4, 0);
+    trade(&mut venue, 150);
+    trail(&mut venue, "new", 4, 0);
+    venue.bust(2);
+    assert_eq!(trade(&mut venue, 130), ["new triggered", "new Cancelled: NoLiquidity"]);
+}
+
+#[test]
+fn under_rules_9_a_bust_does_not_move_a_stop_back() {
+    let mut venue = venue_under(Rules(9), LIMITS, |_| {});
+    trade(&mut venue, 100);
     trail(&mut venue, "a", 4, 0);
     trade(&mut venue, 150);
     venue.bust(2);

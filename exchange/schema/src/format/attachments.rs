@@ -61,6 +61,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         Some(wire::stops::Trail { ticks, .. }) => write!(f, "; trails by {ticks} ticks")?,
         None => {}
     }
+    for &wire::stops::MovedStop { order, best } in attached.list(AttachmentKind::MovedStops) {
+        write!(f, "; order {order} now trails the price {best}")?;
+    }
     if attached.get(AttachmentKind::IdempotentCancel).is_some() {
         f.write_str("; its id is an idempotency key")?;
     }

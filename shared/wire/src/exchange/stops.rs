@@ -7,7 +7,7 @@ use crate::attachment::{Attachment, AttachmentKind, Attachments};
 use crate::event::Replaced;
 use crate::market::MarketTerms;
 use crate::terms::{MAX_PRICE, OrderType, Side, Terms};
-use crate::{ClOrdId, Price};
+use crate::{ClOrdId, OrderId, Price};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// A stop on a limit order. When a trade reaches the stop price, what remains of the order leaves its place in
@@ -124,6 +124,22 @@ impl Trail {
         let tick = market.tick_at(exact).0;
         Some(Price(if side == Side::Buy { exact.0 + tick - 1 } else { exact.0 } / tick * tick))
     }
+}
+
+/// A trailing stop whose best price a bust or correction has changed. A list of them is attached to an otherwise
+/// unchanged `BandsChanged`. Since rules version 10.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct MovedStop {
+    /// The stop order.
+    pub order: OrderId,
+    /// The price that it trails from now on.
+    pub best: Price,
+}
+
+impl MovedStop {
+    /// The most that one event lists.
+    pub const PER_EVENT: usize = 200;
 }
 
 /// The terms that a replace request does not name, and for which the gateway has filled in defaults. An order with a

@@ -492,7 +492,9 @@ impl Model {
             }
         }
         self.instruments.values_mut().for_each(|known| known.settle_prices(self.last_trade));
-        self.trades.clear();
+        for trade in std::mem::take(&mut self.trades).into_iter().filter(|trade| !trade.undone) {
+            self.secure_trade(trade.instrument, trade.id, trade.price);
+        }
         Ok(())
     }
 

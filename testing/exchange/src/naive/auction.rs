@@ -102,7 +102,7 @@ impl Model {
                 }
                 let last = self.instruments[&instrument.0].last;
                 if last != 0 {
-                    self.trail(instrument, last, true);
+                    self.trail(instrument, last, true, false);
                     self.trigger_stops(instrument, &mut Some((last, last)));
                 }
             }

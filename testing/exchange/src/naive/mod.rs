@@ -471,6 +471,9 @@ impl Model {
                 if self.rules < 7 && c.rules.0 >= 7 {
                     self.find_customers();
                 }
+                if self.rules < 10 && c.rules.0 >= 10 {
+                    self.restart_trailing_stops();
+                }
                 self.rules = c.rules.0;
                 self.begin_history();
                 self.announce(RulesActivated { rules: c.rules, reserved: [0; 4] });

@@ -193,8 +193,13 @@ impl Model {
         if (known.last, known.reference) != (last.0, reference) {
             (known.last, known.reference) = (last.0, reference);
             self.announce_bands(id, act);
-            if last.0 != 0 {
-                self.trail(id, last.0, false);
+            if last.0 != 0 && self.rules < 10 {
+                self.trail(id, last.0, false, true);
+            }
+        }
+        if self.rules >= 10 {
+            for _ in 0..self.trail_again(id).div_ceil(200) {
+                self.announce_bands(id, act);
             }
         }
     }

@@ -24,9 +24,24 @@ pub(super) enum Condition {
         basis_points: i64,
         best: i64,
         is_reached: bool,
+        start: Start,
     },
     /// It had a condition, which has triggered.
     Spent,
+}
+
+/// Where a trailing stop began.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Start {
+    price: i64,
+    /// The latest trade at its entry.
+    after: u64,
+    /// The best of `price` and the later trades that can no longer be busted.
+    secured: i64,
+}
+
+fn better(side: Side, one: i64, other: i64) -> i64 {
+    if side == Side::Buy { one.min(other) } else { one.max(other) }
 }
 
 impl Order {
@@ -100,7 +115,10 @@ impl Model {
         let tick_at = |price: i64| {
             bands.iter().rfind(|band| { band.from }.0 <= price).map_or(1, |band| { band.tick }.0)
         };
-        let best = if let Condition::Trail { best, .. } = had { best } else { last };
+        let (best, start) = match had {
+            Condition::Trail { best, start, .. } => (best, start),
+            _ => (last, Start { price: last, after: self.last_trade, secured: last }),
+        };
         let condition = match (stop_loss, trail) {
             (None, None) => had,
             (Some(StopLoss { stop_price, limit, is_triggered: 0 }), None) => {
@@ -119,9 +137,10 @@ impl Model {
                 basis_points: 0,
                 best,
                 is_reached: false,
+                start,
             },
             (None, Some(Trail { ticks: 0, basis_points: basis_points @ 1..10_000, .. })) => {
-                Condition::Trail { ticks: 0, distance: 0, basis_points: basis_points.into(), best, is_reached: false }
+                Condition::Trail { ticks: 0, distance: 0, basis_points: basis_points.into(), best, is_reached: false, start }
             }
             _ => return Err(RejectReason::UnsupportedOrder),
         };
@@ -133,13 +152,21 @@ impl Model {
             return Err(RejectReason::UnsupportedOrder);
         }
         if let Condition::Trail { distance, basis_points, .. } = condition {
-            let distance = distance + (best * basis_points + 9_999) / 10_000;
-            let exact = if ask.side == Side::Buy { best + distance } else { best - distance };
-            if last == 0 || exact <= 0 || exact > 1 << 40 {
-                return Err(RejectReason::StopPriceRefused);
+            let side = ask.side;
+            let stop_at = |best: i64| {
+                let distance = distance + (best * basis_points + 9_999) / 10_000;
+                let exact = if side == Side::Buy { best + distance } else { best - distance };
+                if last == 0 || exact <= 0 || exact > 1 << 40 {
+                    return Err(RejectReason::StopPriceRefused);
+                }
+                let below = exact - exact % tick_at(exact);
+                Ok(if side == Side::Buy && below < exact { below + tick_at(exact) } else { below })
+            };
+            ask.stop = stop_at(best)?;
+            if self.rules >= 10 && old.is_some() {
+                self.check_stop_waits(&ask)?;
+                ask.stop = stop_at(start.price)?;
             }
-            let below = exact - exact % tick_at(exact);
-            ask.stop = if ask.side == Side::Buy && below < exact { below + tick_at(exact) } else { below };
         }
         Ok((ask, condition))
     }
@@ -166,15 +193,52 @@ impl Model {
         if is_between && !is_disabled { Ok(()) } else { Err(RejectReason::StopPriceRefused) }
     }
 
-    /// Tells the trailing stops of a new last price. It can reach them only if `triggers`.
-    pub(super) fn trail(&mut self, instrument: InstrumentId, price: i64, triggers: bool) {
+    /// The instrument, side, best price and start of each trailing stop that waits.
+    fn trailing_stops(orders: &mut [Order]) -> impl Iterator<Item = (InstrumentId, Side, &mut i64, &mut Start)> {
+        orders.iter_mut().filter(|o| o.ladder == LadderKind::Stop).filter_map(|o| match &mut o.condition {
+            Condition::Trail { best, start, .. } => Some((o.ask.instrument, o.ask.side, best, start)),
+            _ => None,
+        })
+    }
+
+    /// Rules 10 begin: the stops keep what they have reached.
+    pub(super) fn restart_trailing_stops(&mut self) {
+        for (_, _, best, start) in Self::trailing_stops(&mut self.orders) {
+            *start = Start { price: *best, after: self.last_trade, secured: *best };
+        }
+    }
+
+    /// A trade can no longer be busted.
+    pub(super) fn secure_trade(&mut self, of: InstrumentId, trade: u64, price: i64) {
+        for (instrument, side, _, start) in Self::trailing_stops(&mut self.orders) {
+            if instrument == of && trade > start.after {
+                start.secured = better(side, start.secured, price);
+            }
+        }
+    }
+
+    /// After a bust or correction, the stops trail the trades that stand. Returns how many have moved.
+    pub(super) fn trail_again(&mut self, of: InstrumentId) -> usize {
+        let mut moved = 0;
+        for (_, side, best, start) in Self::trailing_stops(&mut self.orders).filter(|(instrument, ..)| *instrument == of) {
+            let standing = self.trades.iter().filter(|t| t.instrument == of && !t.undone && t.id > start.after);
+            let now = standing.fold(start.secured, |best, trade| better(side, best, trade.price));
+            moved += usize::from(std::mem::replace(best, now) != now);
+        }
+        moved
+    }
+
+    /// Tells the trailing stops of a last price. It can reach them only if `triggers`, and move them only if `moves`.
+    pub(super) fn trail(&mut self, instrument: InstrumentId, price: i64, triggers: bool, moves: bool) {
         for order in
             self.orders.iter_mut().filter(|o| o.ask.instrument == instrument && o.ladder == LadderKind::Stop)
         {
             let (side, stop) = (order.ask.side, order.conditional_stop());
             if let Condition::Trail { best, is_reached: is_reached @ false, .. } = &mut order.condition {
                 *is_reached = triggers && stop.is_some_and(|stop| reaches(side, stop, (price, price)));
-                *best = if side == Side::Buy { price.min(*best) } else { price.max(*best) };
+                if moves {
+                    *best = better(side, *best, price);
+                }
             }
         }
     }

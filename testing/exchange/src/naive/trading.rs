@@ -370,7 +370,7 @@ impl Model {
         {
             known.prices.centre = price;
         }
-        self.trail(instrument, price, roles[0] != Liquidity::Auction);
+        self.trail(instrument, price, roles[0] != Liquidity::Auction, true);
         let ids = [first.id, second.id];
         let mut rates = [first.fees.taker, second.fees.taker];
         if roles[0] == Liquidity::Maker {
@@ -435,6 +435,7 @@ impl Model {
             let oldest = self.trades.remove(0);
             if !oldest.undone {
                 self.instrument_mut(oldest.instrument).prices.settled = (oldest.price, oldest.id);
+                self.secure_trade(oldest.instrument, oldest.id, oldest.price);
             }
         }
     }

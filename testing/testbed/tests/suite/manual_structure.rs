@@ -7,7 +7,9 @@ use std::path::Path;
 use std::process::Command;
 
 /// The most words in the pages that users read from start to end.
-const MAX_WORDS: usize = 44_000;
+const MAX_WORDS: usize = 40_000;
+/// The most words in `docs/internals`.
+const MAX_INTERNAL_WORDS: usize = 65_000;
 /// The files that may name a page: their messages and comments send readers there.
 const REFERRING_FILES: [&str; 7] = ["rs", "toml", "yml", "yaml", "service", "py", "bash"];
 
@@ -124,16 +126,22 @@ fn every_reader_in_the_table_names_a_test_that_exists() {
     }
 }
 
-#[test]
-fn the_pages_for_users_stay_short() {
+/// The words in the hand-written pages, either those in `docs/internals` or all others.
+fn count_words(is_internal: bool) -> usize {
     let pages = page_names()
         .into_iter()
-        .filter(|name| !name.contains("/internals/"))
+        .filter(|name| name.contains("/internals/") == is_internal)
         .map(|name| read(Path::new(&name)));
     let is_word = |word: &&str| word.chars().any(char::is_alphanumeric);
     let by_hand = pages.filter(|page| !page.starts_with("<!-- Generated"));
-    let words: usize = by_hand.map(|page| page.split_whitespace().filter(is_word).count()).sum();
-    assert!(words <= MAX_WORDS, "{words} words: move details to docs/internals, or generate them");
+    by_hand.map(|page| page.split_whitespace().filter(is_word).count()).sum()
+}
+
+#[test]
+fn the_manual_and_the_internals_stay_short() {
+    let (manual, internals) = (count_words(false), count_words(true));
+    assert!(manual <= MAX_WORDS, "the manual has {manual} words: remove repetition");
+    assert!(internals <= MAX_INTERNAL_WORDS, "the internals have {internals} words: remove repetition");
 }
 
 #[test]

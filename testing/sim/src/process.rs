@@ -150,7 +150,11 @@ impl<W: Workload> Process<W> {
             (Role::Supervisor, _, Some((raft, member))) => {
                 let ports = SupervisorPorts {
                     control: network.control(),
-                    log: RaftMember::new(raft, member),
+                    log: RaftMember::new(
+                        raft,
+                        member,
+                        configuration.nodes_of(Role::Supervisor).map(|node| node.id).collect(),
+                    ),
                     status_publisher: network.beacon(),
                 };
                 let verifier = InstructionVerifier::new(

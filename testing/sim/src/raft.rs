@@ -205,13 +205,15 @@ pub struct RaftMember {
     raft: SharedRaft,
     member: usize,
     applied: usize,
+    /// All members. They never change.
+    voters: Vec<NodeId>,
 }
 
 impl RaftMember {
     /// The port of a process that has just started. It receives every record from the first one on.
     #[must_use]
-    pub fn new(raft: &SharedRaft, member: usize) -> Self {
-        Self { raft: Rc::clone(raft), member, applied: 0 }
+    pub fn new(raft: &SharedRaft, member: usize, voters: Vec<NodeId>) -> Self {
+        Self { raft: Rc::clone(raft), member, applied: 0, voters }
     }
 }
 
@@ -260,9 +262,8 @@ impl ControlLog for RaftMember {
         }
     }
 
-    /// The members of this log never change, so there is nothing to report.
     fn voters(&self) -> Vec<NodeId> {
-        Vec::new()
+        self.voters.clone()
     }
 
     fn fence(&self) -> Option<Epoch> {
@@ -368,7 +369,7 @@ mod tests {
     #[test]
     fn all_members_apply_the_same_records_in_the_same_order() {
         let raft = raft(3);
-        let mut members: Vec<_> = (0..3).map(|member| RaftMember::new(&raft, member)).collect();
+        let mut members: Vec<_> = (0..3).map(|member| RaftMember::new(&raft, member, Vec::new())).collect();
         let leading = leader(&raft, &members).unwrap();
         (1..=5).for_each(|node| members[leading].propose(admit(node)));
         raft.borrow_mut().advance(Nanos(1_000_000));
@@ -383,7 +384,7 @@ mod tests {
     #[test]
     fn records_are_committed_only_while_a_majority_is_reachable() {
         let raft = raft(3);
-        let mut members: Vec<_> = (0..3).map(|member| RaftMember::new(&raft, member)).collect();
+        let mut members: Vec<_> = (0..3).map(|member| RaftMember::new(&raft, member, Vec::new())).collect();
         let leading = leader(&raft, &members).unwrap();
         members[leading].propose(ControlRecord::Started { epoch: Epoch(1), nonce: 1 });
         raft.borrow_mut().set_reachable(vec![true, false, false]);

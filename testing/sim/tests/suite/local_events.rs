@@ -97,10 +97,16 @@ fn a_truncated_frame_reaches_no_reader_while_engines_speculate_for_another_host(
         vec![
             planned(700, 900, InjectedFault::Crash(engine)),
             planned(1_000, 300, InjectedFault::CutSequencersFromLoggers),
-            planned(1_030, 300, InjectedFault::CrashLeader),
         ]
     };
-    let runs_with = campaign(|seed| plan(seed, faults));
+    let runs_with = campaign(|seed| {
+        let mut plan = plan(seed, faults);
+        // A standby that survived would keep the frames that no logger has.
+        let sequencers =
+            plan.configuration.nodes.iter().enumerate().filter(|(_, node)| node.role == Role::Sequencer);
+        plan.extra_faults.extend(sequencers.map(|(at, _)| planned(1_030, 300, InjectedFault::Crash(at))));
+        plan
+    });
     for what in ["epoch change that voided a tail", "engine rebuilt", JOINED] {
         assert!(runs_with(what) > 0, "{what}");
     }

@@ -175,7 +175,7 @@ def typescript_types(document):
 
 
 # Released TypeScript programs pass their options as the first argument of these calls, so later parameters share that argument.
-RELEASED_WITHOUT_PARAMETERS = {"listInstruments"}
+RELEASED_WITHOUT_PARAMETERS = {"turnKillSwitch", "cancelParticipantOrders", "cancelParticipantOrder", "listInstruments"}
 
 
 def typescript_calls(document):

@@ -149,9 +149,9 @@ class AsyncCalls(AsyncTransport):
         """Yields the records of all pages of `list_participant_executions`. `limit` is the size of a page."""
         return self._records("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
 
-    async def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
+    async def turn_kill_switch(self, body: KillSwitch, *, idempotency_key: str | None = None) -> CancelledAll:
         """Turns the participant's own kill switch on or off."""
-        return cast("CancelledAll", await self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body))
+        return cast("CancelledAll", await self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body, takes_key=True, key=idempotency_key))
 
     async def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists the orders of all keys and sessions of the key's participant."""
@@ -161,13 +161,13 @@ class AsyncCalls(AsyncTransport):
         """Yields the records of all pages of `list_participant_orders`. `limit` is the size of a page."""
         return self._records("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
 
-    async def cancel_participant_orders(self) -> CancelledAll:
+    async def cancel_participant_orders(self, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels the open orders of all keys and sessions of the key's participant."""
-        return cast("CancelledAll", await self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order"))
+        return cast("CancelledAll", await self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order", takes_key=True, key=idempotency_key))
 
-    async def cancel_participant_order(self, id: str) -> CancelledAll:
+    async def cancel_participant_order(self, id: str, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels an order of any key or session of the key's participant."""
-        return cast("CancelledAll", await self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}"))
+        return cast("CancelledAll", await self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key))
 
     async def get_time(self) -> ServerTime:
         """Gives the server's time."""

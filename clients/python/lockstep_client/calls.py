@@ -149,9 +149,9 @@ class Calls(Transport):
         """Yields the records of all pages of `list_participant_executions`. `limit` is the size of a page."""
         return self._records("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
 
-    def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
+    def turn_kill_switch(self, body: KillSwitch, *, idempotency_key: str | None = None) -> CancelledAll:
         """Turns the participant's own kill switch on or off."""
-        return cast("CancelledAll", self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body))
+        return cast("CancelledAll", self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body, takes_key=True, key=idempotency_key))
 
     def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists the orders of all keys and sessions of the key's participant."""
@@ -161,13 +161,13 @@ class Calls(Transport):
         """Yields the records of all pages of `list_participant_orders`. `limit` is the size of a page."""
         return self._records("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
 
-    def cancel_participant_orders(self) -> CancelledAll:
+    def cancel_participant_orders(self, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels the open orders of all keys and sessions of the key's participant."""
-        return cast("CancelledAll", self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order"))
+        return cast("CancelledAll", self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order", takes_key=True, key=idempotency_key))
 
-    def cancel_participant_order(self, id: str) -> CancelledAll:
+    def cancel_participant_order(self, id: str, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels an order of any key or session of the key's participant."""
-        return cast("CancelledAll", self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}"))
+        return cast("CancelledAll", self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key))
 
     def get_time(self) -> ServerTime:
         """Gives the server's time."""

@@ -122,20 +122,20 @@ export class Calls extends Transport {
     return this.call({ name: 'listParticipantExecutions', method: 'GET', path: `/v1/participant/execution`, query: { symbol: parameters.symbol, orderId: parameters.orderId, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
   /** Turns the participant's own kill switch on or off. */
-  turnKillSwitch(body: api.KillSwitch, options?: CallOptions): Promise<api.CancelledAll> {
-    return this.call({ name: 'turnKillSwitch', method: 'POST', path: `/v1/participant/killSwitch`, body }, options);
+  turnKillSwitch(body: api.KillSwitch, parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
+    return this.call({ name: 'turnKillSwitch', method: 'POST', path: `/v1/participant/killSwitch`, body, takesKey: true, key: parameters.idempotencyKey }, parameters);
   }
   /** Lists the orders of all keys and sessions of the key's participant. */
   listParticipantOrders(parameters: { status?: api.OrderFilter; symbol?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Orders> {
     return this.call({ name: 'listParticipantOrders', method: 'GET', path: `/v1/participant/order`, query: { status: parameters.status, symbol: parameters.symbol, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
   /** Cancels the open orders of all keys and sessions of the key's participant. */
-  cancelParticipantOrders(options?: CallOptions): Promise<api.CancelledAll> {
-    return this.call({ name: 'cancelParticipantOrders', method: 'DELETE', path: `/v1/participant/order` }, options);
+  cancelParticipantOrders(parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
+    return this.call({ name: 'cancelParticipantOrders', method: 'DELETE', path: `/v1/participant/order`, takesKey: true, key: parameters.idempotencyKey }, parameters);
   }
   /** Cancels an order of any key or session of the key's participant. */
-  cancelParticipantOrder(id: string, options?: CallOptions): Promise<api.CancelledAll> {
-    return this.call({ name: 'cancelParticipantOrder', method: 'DELETE', path: `/v1/participant/order/${encodeURIComponent(id)}` }, options);
+  cancelParticipantOrder(id: string, parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
+    return this.call({ name: 'cancelParticipantOrder', method: 'DELETE', path: `/v1/participant/order/${encodeURIComponent(id)}`, takesKey: true, key: parameters.idempotencyKey }, parameters);
   }
   /** Gives the server's time. */
   getTime(options?: CallOptions): Promise<api.ServerTime> {

@@ -4,9 +4,10 @@
     exchange = lockstep({"urls": {"api": "http://127.0.0.1:8080"}, "apiKey": TOKEN})
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
-An order without `timeInForce` lasts for the trading day. Histories take `since`, `limit`, and the params `until` and `paginate`.
+An order without `timeInForce` lasts for the trading day, and a stop until it is cancelled.
+Histories take `since`, `limit`, and the params `until` and `paginate`.
 `stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
-former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop. Both kinds last until cancelled.
+former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop.
 An order's `fee` and a ticker's `quoteVolume` cost further requests. The options `fetchOrderFees` and `fetchQuoteVolume` turn them off.
 """
 
@@ -390,9 +391,25 @@ class lockstep(Exchange):
             raise InvalidOrder(f"{self.id} takeProfitPrice needs a stopLossPrice; without one, place a limit order")
         else:
             named = {"price": target, "stopLossPrice": params["stopLossPrice"], "stopLossLimit": limit}
-        fields: dict[str, str | int] = {name: self.price_to_precision(symbol, at) for name, at in named.items() if at is not None}
+        return self.rounded(symbol, named) | self.distance(symbol, params)
+
+    def changed_prices(self, symbol: str, order: dict, limit: float | None, params: dict) -> dict[str, str | int]:
+        """Like `prices`, for an order whose stop-loss waits. A limit of 0 makes the stop-loss execute at the market."""
+        target = params.get("takeProfitPrice")
+        named = {"price": limit if target is None else target, "stopLossPrice": params.get("stopLossPrice")}
+        # The order's `price` is its take-profit. A program that repeats it does not mean the stop-loss's limit.
+        if target is None or limit in (None, target, float(order["price"])):
+            return self.rounded(symbol, named)
+        return self.rounded(symbol, named) | (self.rounded(symbol, {"stopLossLimit": limit}) if limit else {"stopLossLimit": "0"})
+
+    def rounded(self, symbol: str, prices: dict) -> dict[str, str | int]:
+        return {name: self.price_to_precision(symbol, price) for name, price in prices.items() if price is not None}
+
+    def distance(self, symbol: str, params: dict) -> dict[str, str | int]:
+        """The API's field for the distance of a trailing stop, if the params have one."""
+        fields: dict[str, str | int] = {}
         market = self.market(symbol)
-        if params.get("trailingAmount") is not None and market["info"]["ticks"]:
+        if params.get("trailingAmount") is not None and len(market["info"].get("ticks", [])) > 1:
             raise InvalidOrder(f"{self.id} {symbol} has a tick that depends on the price: use trailingPercent instead of trailingAmount")
         for param, field, unit in ("trailingPercent", "trailingBasisPoints", "0.01"), ("trailingAmount", "trailingTicks", market["info"]["tick"]):
             if params.get(param) is not None:
@@ -417,7 +434,8 @@ class lockstep(Exchange):
         is_stop = not request.keys().isdisjoint(["stopPrice", "trailingTicks", "trailingBasisPoints"])
         request["orderType"] = {(True, False): "limit", (False, False): "market", (True, True): "stopLimit",
                                 (False, True): "stop"}["price" in request, is_stop]
-        time_in_force = params.get("timeInForce")
+        # The API's stops last for the day by default, but ccxt's programs expect them to stay.
+        time_in_force = params.get("timeInForce") or ("GTC" if is_stop else None)
         if params.get("postOnly") or params.get("post_only") or str(time_in_force).upper() == "PO":
             request["postOnly"] = True
         if time_in_force is not None and str(time_in_force).upper() != "PO":
@@ -486,7 +504,12 @@ class lockstep(Exchange):
 
     def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
         self.load_markets()
-        request = self.omit(params, STOP_PARAMS) | self.prices(symbol, price, params)
+        # These two params mean different fields for a plain stop and for an order with a stop-loss.
+        is_ambiguous = params.get("stopLossPrice") is not None or params.get("takeProfitPrice") is not None
+        order = self.call_order("GET", id, {"clientOrderId": params.get("clientOrderId")}) if is_ambiguous else {}
+        has_stop_loss = order.get("stopLossPrice") is not None
+        prices = self.changed_prices(symbol, order, price, params) if has_stop_loss else self.prices(symbol, price, params)
+        request = self.omit(params, STOP_PARAMS) | prices
         if amount is not None:
             request["quantity"] = self.amount_to_precision(symbol, amount)
         return self.order_with_fee(self.call_order("PUT", id, request), self.market(symbol))

@@ -54,7 +54,14 @@ impl<T: Copy> TrailingStops<T> {
     /// No stops, for orders on `side`.
     #[must_use]
     pub fn new(side: Side) -> Self {
-        Self { side, stops: Vec::new(), indexes: BTreeMap::new(), tree: Vec::new(), groups: Vec::new(), by_stop: BTreeSet::new() }
+        Self {
+            side,
+            stops: Vec::new(),
+            indexes: BTreeMap::new(),
+            tree: Vec::new(),
+            groups: Vec::new(),
+            by_stop: BTreeSet::new(),
+        }
     }
 
     /// These stops, each with its distance, best price and value. There is room for as many again.
@@ -107,7 +114,9 @@ impl<T: Copy> TrailingStops<T> {
     pub fn move_to(&mut self, moved: &[MovedStop]) {
         let moved: BTreeMap<_, _> = moved.iter().map(|stop| (stop.order, stop.best)).collect();
         if moved.keys().any(|order| self.get(*order).is_some()) {
-            let stops = self.iter().map(|(order, trail, best, value)| (order, trail, *moved.get(&order).unwrap_or(&best), value));
+            let stops = self.iter().map(|(order, trail, best, value)| {
+                (order, trail, *moved.get(&order).unwrap_or(&best), value)
+            });
             *self = Self::of(self.side, stops.collect());
         }
     }
@@ -129,7 +138,9 @@ impl<T: Copy> TrailingStops<T> {
     /// All stops by ascending order id, each with its distance, best price and value.
     pub fn iter(&self) -> impl Iterator<Item = (OrderId, Trail, Price, T)> + Clone {
         self.indexes.iter().filter_map(|(order, &index)| {
-            self.stops[index].1.map(|(trail, value)| (*order, trail, self.groups[self.group_of(index)].best, value))
+            self.stops[index]
+                .1
+                .map(|(trail, value)| (*order, trail, self.groups[self.group_of(index)].best, value))
         })
     }
 

@@ -130,7 +130,11 @@ impl StopConditions {
             (_, Outcome::Filled { after, price, .. }) => Some((after.terms.instrument, *price)),
             (EventData::BandsChanged(body), _) if rules.busts_move_stops_back() => {
                 let moved = event.attachments().list(AttachmentKind::MovedStops);
-                self.trailing.get_mut(&{ body.instrument }).into_iter().flatten().for_each(|side| side.move_to(moved));
+                self.trailing
+                    .get_mut(&{ body.instrument })
+                    .into_iter()
+                    .flatten()
+                    .for_each(|side| side.move_to(moved));
                 None
             }
             (EventData::BandsChanged(body), _) => {
@@ -186,7 +190,12 @@ impl Persist for StopConditions {
         for (order, tick, best) in from.read::<Vec<(OrderId, Price, Price)>>()? {
             let known = conditions.folded.get(&order).map(|terms| Condition::unfold(*terms));
             let Some((terms, Some(Condition::Trail(trail)))) = known else { return Err(from.malformed()) };
-            sides.entry((terms.instrument, terms.side)).or_default().push((order, Trail { tick, ..trail }, best, ()));
+            sides.entry((terms.instrument, terms.side)).or_default().push((
+                order,
+                Trail { tick, ..trail },
+                best,
+                (),
+            ));
         }
         for ((instrument, side), stops) in sides {
             *conditions.side(instrument, side) = TrailingStops::of(side, stops);

@@ -8,9 +8,9 @@ use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::CancelResult;
+use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{Order, checks};
 use wire::attachment::KeepPhases;
-use crate::orders::trailed_prices::TrailStart;
 use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification,
     TimeInForce, Trading, Verification,

@@ -109,7 +109,12 @@ impl Exchange {
         let order = record.without_rare_terms();
         let own = order.terms();
         // An order on this path has no stop condition, so it does not matter which terms the request has named.
-        require!(is_plain(&wire::command::Terms { reserved: [0; 3], ..*terms }) && stays(terms) && is_plain(own) && stays(own));
+        require!(
+            is_plain(&wire::command::Terms { reserved: [0; 3], ..*terms })
+                && stays(terms)
+                && is_plain(own)
+                && stays(own)
+        );
         require!(!order.id().is_quote() && qty > { order.view.cum });
         let (instrument, level) = self.allowed_terms(terms)?;
         let market = &instrument.market;

@@ -104,7 +104,8 @@ impl Exchange {
         };
         let terms = checks::normalize(&command.terms);
         let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
-        let mut checked = self.check_new_order(command, &terms, rejection.map_or(Ok(condition), Err), &key, context);
+        let mut checked =
+            self.check_new_order(command, &terms, rejection.map_or(Ok(condition), Err), &key, context);
         if may_meet_pending && self.rules.validates_before_reporting() {
             self.report_crossed_if_valid(&mut checked, command, &terms, condition, context);
         }

@@ -66,7 +66,12 @@ impl StopCondition {
 /// Gives a replace request the order's own terms wherever it names none. A distance that it repeats keeps the size of
 /// its ticks, although the last price may lie in another band by now.
 #[cold]
-pub(crate) fn keep_unnamed(terms: &mut Terms, condition: &mut StopCondition, own: &Terms, had: StopCondition) {
+pub(crate) fn keep_unnamed(
+    terms: &mut Terms,
+    condition: &mut StopCondition,
+    own: &Terms,
+    had: StopCondition,
+) {
     if Unnamed::TIME_IN_FORCE.is_in(terms) {
         terms.time_in_force = own.time_in_force;
         if { terms.expire } == Nanos(0) {
@@ -154,8 +159,10 @@ impl Exchange {
             // Only a trailing stop can have a stop price here, which the client cannot move.
             return Err(RejectReason::StopPriceRefused);
         }
-        let condition = self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))?;
-        let Some(start) = self.stop_index.start_of(order).filter(|_| self.rules.busts_move_stops_back()) else {
+        let condition =
+            self.complete_condition(condition, terms, self.stop_index.trail_of(order).map(|(_, best)| best))?;
+        let Some(start) = self.stop_index.start_of(order).filter(|_| self.rules.busts_move_stops_back())
+        else {
             return Ok(condition);
         };
         // The stop price in the terms decides the order's place on the ladder and its protection price. A bust could not
@@ -209,7 +216,11 @@ impl Exchange {
 
     /// Adds a trailing stop from a snapshot to the index. Returns `None` if the order is not a trailing stop.
     pub(crate) fn restore_trailing_stop(&mut self, slot: Slot, best: Price) -> Option<()> {
-        self.stop_index.add_trailing(self.indexed(slot), self.condition_of(slot).trail?, TrailStart::new(best, self.trades.last));
+        self.stop_index.add_trailing(
+            self.indexed(slot),
+            self.condition_of(slot).trail?,
+            TrailStart::new(best, self.trades.last),
+        );
         Some(())
     }
 

@@ -55,7 +55,11 @@ impl StopIndex {
     }
 
     fn side_mut(&mut self, instrument: InstrumentId, side: Side) -> &mut SideIndex {
-        let empty = |side| SideIndex { fixed: BTreeMap::new(), trailing: TrailingStops::new(side), trailed: TrailedPrices::new(side) };
+        let empty = |side| SideIndex {
+            fixed: BTreeMap::new(),
+            trailing: TrailingStops::new(side),
+            trailed: TrailedPrices::new(side),
+        };
         let sides = self.instruments.entry(instrument).or_insert_with(|| [Side::Buy, Side::Sell].map(empty));
         &mut sides[usize::from(side == Side::Sell)]
     }
@@ -108,7 +112,10 @@ impl StopIndex {
 
     /// Gives each trailing stop, in the order of [`StopIndex::best_prices`], the start that `new_start` makes of its
     /// start and its best price. Returns `None` as soon as that does.
-    pub(crate) fn change_starts(&mut self, mut new_start: impl FnMut(OrderId, TrailStart, Price) -> Option<TrailStart>) -> Option<()> {
+    pub(crate) fn change_starts(
+        &mut self,
+        mut new_start: impl FnMut(OrderId, TrailStart, Price) -> Option<TrailStart>,
+    ) -> Option<()> {
         for index in self.instruments.values_mut().flatten() {
             for (order, _, best, _) in index.trailing.iter() {
                 let start = new_start(order, index.trailed.start_of(order)?, best)?;
@@ -121,16 +128,32 @@ impl StopIndex {
     /// Records a trade that can no longer be busted.
     #[inline(never)]
     pub(crate) fn settle(&mut self, instrument: InstrumentId, trade: TradeId, price: Price) {
-        self.instruments.get_mut(&instrument).into_iter().flatten().for_each(|index| index.trailed.settle(trade, price));
+        self.instruments
+            .get_mut(&instrument)
+            .into_iter()
+            .flatten()
+            .for_each(|index| index.trailed.settle(trade, price));
     }
 
     /// Computes the best prices of an instrument's trailing stops again, from the trades that stand and can still be
     /// busted. Returns those that have changed.
-    pub(crate) fn follow_again(&mut self, instrument: InstrumentId, standing: &(impl Iterator<Item = (TradeId, Price)> + Clone)) -> Vec<MovedStop> {
+    pub(crate) fn follow_again(
+        &mut self,
+        instrument: InstrumentId,
+        standing: &(impl Iterator<Item = (TradeId, Price)> + Clone),
+    ) -> Vec<MovedStop> {
         let mut all = Vec::new();
-        for index in self.instruments.get_mut(&instrument).into_iter().flatten().filter(|index| !index.trailing.is_empty()) {
+        for index in self
+            .instruments
+            .get_mut(&instrument)
+            .into_iter()
+            .flatten()
+            .filter(|index| !index.trailing.is_empty())
+        {
             let mut moved = index.trailed.best_prices(standing.clone());
-            moved.retain(|&MovedStop { order, best }| index.trailing.get(order).is_some_and(|(_, former)| former != best));
+            moved.retain(|&MovedStop { order, best }| {
+                index.trailing.get(order).is_some_and(|(_, former)| former != best)
+            });
             index.trailing.move_to(&moved);
             all.append(&mut moved);
         }

@@ -76,7 +76,9 @@ impl TrailedPrices {
 
     fn best_of(&self, start: &TrailStart) -> Price {
         let later = self.settled.get(self.settled.partition_point(|(trade, _)| *trade <= start.after));
-        later.map_or(start.secured, |(_, price)| std::cmp::min_by_key(start.secured, *price, |price| trigger_rank(self.side, *price)))
+        later.map_or(start.secured, |(_, price)| {
+            std::cmp::min_by_key(start.secured, *price, |price| trigger_rank(self.side, *price))
+        })
     }
 
     /// The best price of each stop, given the trades that stand and can still be busted.

@@ -48,7 +48,7 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 ///   customer settings
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
 /// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, trailing stops, pending mass cancels
-/// - 14 (rules version 10): the limit on the age of orders
+/// - 14 (rules version 10): the limit on the age of orders, and where trailing stops began
 pub const SNAPSHOT_VERSION: u32 = 14;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
@@ -140,10 +140,10 @@ records! {
 mod ledger;
 mod ledger_settings;
 mod markets;
+mod rules_10;
 mod rules_6;
 mod rules_7;
 mod rules_9;
-mod rules_10;
 
 /// A one-byte boolean. Any value other than 0 or 1 fails to decode.
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]

@@ -16,7 +16,15 @@ impl Exchange {
     pub(super) fn write_rules_10(&self, to: &mut dyn Write) -> io::Result<()> {
         to.write_all(self.max_order_age.as_bytes())?;
         let starts = self.stop_index.starts();
-        write_section(to, starts.map(|(order, TrailStart { price, after, secured })| TrailStartRecord { order, price, after, secured }))
+        write_section(
+            to,
+            starts.map(|(order, TrailStart { price, after, secured })| TrailStartRecord {
+                order,
+                price,
+                after,
+                secured,
+            }),
+        )
     }
 
     pub(super) fn read_rules_10(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
@@ -24,7 +32,9 @@ impl Exchange {
         self.max_order_age = read_record(from, "maximum order age")?;
         let mut starts = BTreeMap::new();
         read_section(from, SECTION, |TrailStartRecord { order, price, after, secured }| {
-            (price.min(secured) > Price(0) && starts.insert(order, TrailStart { price, after, secured }).is_none()).then_some(())
+            (price.min(secured) > Price(0)
+                && starts.insert(order, TrailStart { price, after, secured }).is_none())
+            .then_some(())
         })?;
         let restored = self.stop_index.change_starts(|order, _, _| starts.remove(&order));
         restored.filter(|()| starts.is_empty()).ok_or(SnapshotError::Record { section: SECTION })

@@ -127,11 +127,13 @@ impl Exchange {
             let slot = trailing.remove(&order)?;
             let record = self.orders.record(slot);
             let earlier = latest.insert((record.instrument(), record.side()), order);
-            (earlier < Some(order) && best > Price(0)).then(|| stops.push((trigger_rank(record.side(), best), slot, best)))
+            (earlier < Some(order) && best > Price(0))
+                .then(|| stops.push((trigger_rank(record.side(), best), slot, best)))
         })?;
         // In any other order, each stop could cost a sort of all the others.
         stops.sort_by_key(|(rank, ..)| *rank);
-        let restored = stops.into_iter().try_for_each(|(_, slot, best)| self.restore_trailing_stop(slot, best));
+        let restored =
+            stops.into_iter().try_for_each(|(_, slot, best)| self.restore_trailing_stop(slot, best));
         restored.ok_or(SnapshotError::Record { section: "trailing stops" })
     }
 }

@@ -80,7 +80,9 @@ fn the_last_price_must_lie_between_the_two_prices() {
 #[test]
 fn a_replace_keeps_the_terms_that_it_does_not_name() {
     let mut venue = trading_at_100();
-    let lasting = with_terms(order(ALICE, "a", Side::Sell, 10, 120), |terms| terms.time_in_force = TimeInForce::GoodTillCancel);
+    let lasting = with_terms(order(ALICE, "a", Side::Sell, 10, 120), |terms| {
+        terms.time_in_force = TimeInForce::GoodTillCancel
+    });
     protect(&mut venue, &lasting, 90, 85);
     let mut change = |id, stop_price| {
         let mut request = replace(ALICE, id, "a", Side::Sell, 10, 120);
@@ -143,7 +145,10 @@ fn a_bust_moves_a_stop_back_to_the_best_trade_that_stands() {
     venue.bust(3);
     assert!(trade(&mut venue, 105).is_empty());
     venue.send(&order(BOB, "bid", Side::Buy, 10, 95));
-    assert_eq!(trade(&mut venue, 100), ["b triggered", "bid filled 10 at 95 (Maker)", "b filled 10 at 95 (Taker)"]);
+    assert_eq!(
+        trade(&mut venue, 100),
+        ["b triggered", "bid filled 10 at 95 (Maker)", "b filled 10 at 95 (Taker)"]
+    );
     venue.audit();
 }
 

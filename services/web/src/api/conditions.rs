@@ -164,7 +164,9 @@ pub(super) fn explain(state: &ExchangeState, folded: &Terms, reason: RejectReaso
             )
         }
         (Condition::StopLoss(stop_loss), RejectReason::StopPriceRefused)
-            if state.rules.keeps_unnamed_terms() && { stop_loss.limit } != Price(0) && surrounds_last_price(folded, stop_loss, instrument.last) =>
+            if state.rules.keeps_unnamed_terms()
+                && { stop_loss.limit } != Price(0)
+                && surrounds_last_price(folded, stop_loss, instrument.last) =>
         {
             let side = if folded.side == Side::Sell { "below" } else { "above" };
             let detail = format!(
@@ -198,7 +200,9 @@ pub(super) fn preview(state: &ExchangeState, folded: &Terms) -> Result<(Terms, O
     let scale = u64::try_from(state.ledger.value(&instrument.terms, Price(1), wire::Qty(1))).unwrap_or(1);
     let checks = exchange::InstrumentChecks::new(&instrument.terms, &market, instrument.reference, scale);
     let checked = match condition {
-        Condition::StopLoss(stop_loss) if state.rules.keeps_unnamed_terms() && stop_loss.has_unreachable_limit(&terms) => {
+        Condition::StopLoss(stop_loss)
+            if state.rules.keeps_unnamed_terms() && stop_loss.has_unreachable_limit(&terms) =>
+        {
             checks.check_stop_loss(stop_loss, &terms, last).and(Err(RejectReason::StopPriceRefused))
         }
         Condition::StopLoss(stop_loss) => checks

@@ -452,13 +452,16 @@ pub(super) async fn cancel_for_participant(
     trading: Option<Trading>,
 ) -> Result<u32, Problem> {
     require_rules_6(app, "participant")?;
-    let request = format!("participant {} {}", only.map_or(0, |order| order.0), trading.map_or(0, |it| 1 + it as u8));
+    let request =
+        format!("participant {} {}", only.map_or(0, |order| order.0), trading.map_or(0, |it| 1 + it as u8));
     let key = key.map(|key| key.for_request(&request));
     if key.is_some() {
         trading_day::check(app, trader).await?;
         catch_up_with_first_attempt(app, trader).await;
     }
-    if let Some(ExecutedRequest::CancelledAll { orders, .. }) = find_repeated(app, trader, key.as_ref(), |_| true)? {
+    if let Some(ExecutedRequest::CancelledAll { orders, .. }) =
+        find_repeated(app, trader, key.as_ref(), |_| true)?
+    {
         return Ok(orders);
     }
     let (cl_ord_id, scope) = (cl_ord_id_of(app, key.as_ref()), CancelScope::Participant { only, trading });

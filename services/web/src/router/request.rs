@@ -129,7 +129,9 @@ impl ExchangeRequest {
                 write_terms(fields, terms, *decimals);
                 // Without this tag the order would keep a limit that the change removes.
                 if matches!(self.kind, RequestKind::Replace(.., rules) if rules.keeps_unnamed_terms())
-                    && let Some(Condition::StopLoss(StopLoss { limit: wire::Price(0), is_triggered: 0, .. })) = Condition::of(terms)
+                    && let Some(Condition::StopLoss(StopLoss {
+                        limit: wire::Price(0), is_triggered: 0, ..
+                    })) = Condition::of(terms)
                 {
                     fields.u64(tags::STOP_LOSS_LIMIT_PX, 0);
                 }

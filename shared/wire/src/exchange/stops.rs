@@ -60,7 +60,9 @@ impl StopLoss {
     /// Whether a change from `before` moves the stop price past a limit that stays as it is.
     #[must_use]
     pub fn passes_its_limit(self, before: Self, side: Side) -> bool {
-        let is_past = |Self { stop_price, limit, .. }| if side == Side::Buy { stop_price > limit } else { stop_price < limit };
+        let is_past = |Self { stop_price, limit, .. }| {
+            if side == Side::Buy { stop_price > limit } else { stop_price < limit }
+        };
         let limit = self.limit;
         limit != Price(0) && limit == { before.limit } && is_past(self) && !is_past(before)
     }

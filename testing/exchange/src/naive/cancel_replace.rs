@@ -1,9 +1,9 @@
 //! §9: cancel, replace, mass cancel.
 
 use super::forgetting::Found;
-use super::stop_conditions::Condition;
 use super::order::{Ask, LadderKind, Order};
 use super::slices::Unreported;
+use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::{OwnedEvent, OwnedExtension};
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
@@ -167,10 +167,12 @@ impl Model {
 
     /// The changed order, and whether it keeps its priority.
     fn replaced(&self, old: &Order, c: &ReplaceOrder) -> Result<(Order, bool), RejectReason> {
-        let unnamed = if self.rules >= 10 && old.condition != Condition::None { c.terms.reserved[0] } else { 0 };
+        let unnamed =
+            if self.rules >= 10 && old.condition != Condition::None { c.terms.reserved[0] } else { 0 };
         let mut asked = Ask::of(&c.terms);
         if unnamed & 1 != 0 {
-            (asked.tif, asked.expire) = (old.ask.tif, if asked.expire == 0 { old.ask.expire } else { asked.expire });
+            (asked.tif, asked.expire) =
+                (old.ask.tif, if asked.expire == 0 { old.ask.expire } else { asked.expire });
         }
         asked.post_only = if unnamed & 2 == 0 { asked.post_only } else { old.ask.post_only };
         asked.self_trade = if unnamed & 4 == 0 { asked.self_trade } else { old.ask.self_trade };

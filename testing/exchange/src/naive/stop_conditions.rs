@@ -131,7 +131,9 @@ impl Model {
             (None, Some(Trail { ticks: ticks @ 1.., basis_points: 0, .. })) => Condition::Trail {
                 ticks,
                 distance: match had {
-                    Condition::Trail { ticks: own, distance, .. } if self.rules >= 10 && own == ticks => distance,
+                    Condition::Trail { ticks: own, distance, .. } if self.rules >= 10 && own == ticks => {
+                        distance
+                    }
                     _ => i64::from(ticks) * tick_at(last),
                 },
                 basis_points: 0,
@@ -140,7 +142,14 @@ impl Model {
                 start,
             },
             (None, Some(Trail { ticks: 0, basis_points: basis_points @ 1..10_000, .. })) => {
-                Condition::Trail { ticks: 0, distance: 0, basis_points: basis_points.into(), best, is_reached: false, start }
+                Condition::Trail {
+                    ticks: 0,
+                    distance: 0,
+                    basis_points: basis_points.into(),
+                    best,
+                    is_reached: false,
+                    start,
+                }
             }
             _ => return Err(RejectReason::UnsupportedOrder),
         };
@@ -189,12 +198,15 @@ impl Model {
         let before = old.and_then(Order::stop_loss_ask).filter(|before| before.price == stop.price);
         let is_disabled = self.rules >= 10
             && stop.has_limit()
-            && (sign * stop.price >= sign * order.limit || is_past(&stop) && before.is_some_and(|before| !is_past(&before)));
+            && (sign * stop.price >= sign * order.limit
+                || is_past(&stop) && before.is_some_and(|before| !is_past(&before)));
         if is_between && !is_disabled { Ok(()) } else { Err(RejectReason::StopPriceRefused) }
     }
 
     /// The instrument, side, best price and start of each trailing stop that waits.
-    fn trailing_stops(orders: &mut [Order]) -> impl Iterator<Item = (InstrumentId, Side, &mut i64, &mut Start)> {
+    fn trailing_stops(
+        orders: &mut [Order],
+    ) -> impl Iterator<Item = (InstrumentId, Side, &mut i64, &mut Start)> {
         orders.iter_mut().filter(|o| o.ladder == LadderKind::Stop).filter_map(|o| match &mut o.condition {
             Condition::Trail { best, start, .. } => Some((o.ask.instrument, o.ask.side, best, start)),
             _ => None,
@@ -220,8 +232,11 @@ impl Model {
     /// After a bust or correction, the stops trail the trades that stand. Returns how many have moved.
     pub(super) fn trail_again(&mut self, of: InstrumentId) -> usize {
         let mut moved = 0;
-        for (_, side, best, start) in Self::trailing_stops(&mut self.orders).filter(|(instrument, ..)| *instrument == of) {
-            let standing = self.trades.iter().filter(|t| t.instrument == of && !t.undone && t.id > start.after);
+        for (_, side, best, start) in
+            Self::trailing_stops(&mut self.orders).filter(|(instrument, ..)| *instrument == of)
+        {
+            let standing =
+                self.trades.iter().filter(|t| t.instrument == of && !t.undone && t.id > start.after);
             let now = standing.fold(start.secured, |best, trade| better(side, best, trade.price));
             moved += usize::from(std::mem::replace(best, now) != now);
         }

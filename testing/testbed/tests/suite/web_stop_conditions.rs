@@ -81,7 +81,11 @@ fn errors_name_the_field() {
     for (order, field, expected) in [
         (protected(json!({ "stopLossPrice": "200" })), "stopLossPrice", "stopPriceReached"),
         (protected(json!({ "stopLossPrice": "190.001" })), "stopLossPrice", "invalidStopPrice"),
-        (protected(json!({ "stopLossPrice": "190", "stopLossLimit": "220" })), "stopLossLimit", "invalidStopPrice"),
+        (
+            protected(json!({ "stopLossPrice": "190", "stopLossLimit": "220" })),
+            "stopLossLimit",
+            "invalidStopPrice",
+        ),
         (protected(json!({ "stopLossLimit": "190" })), "stopLossPrice", "missingField"),
         (
             protected(json!({ "stopLossPrice": "190", "timeInForce": "fillOrKill" })),
@@ -128,12 +132,16 @@ fn a_change_alters_only_what_it_names() {
     let test = exchange(1, "");
     let trader = &test.traders[0];
     trade(trader, "200");
-    let both = place(trader, &with(sell("220", "2"), &json!({ "stopLossPrice": "190", "stopLossLimit": "189" })));
+    let both =
+        place(trader, &with(sell("220", "2"), &json!({ "stopLossPrice": "190", "stopLossLimit": "189" })));
     let change = |order, fields: Value| trader.request("PUT", &path(order), None, &fields.to_string());
     assert_eq!(change(&both, json!({ "stopLossPrice": "188" })).text("field"), "stopLossLimit");
     assert_eq!(change(&both, json!({ "stopLossPrice": "191" })).body["stopLossLimit"], "189.0000");
     let at_market = change(&both, json!({ "stopLossLimit": "0" })).body;
-    assert_eq!((&at_market["stopLossPrice"], &at_market["stopLossLimit"]), (&json!("191.0000"), &Value::Null));
+    assert_eq!(
+        (&at_market["stopLossPrice"], &at_market["stopLossLimit"]),
+        (&json!("191.0000"), &Value::Null)
+    );
 
     let stop = place(trader, &trailing(&json!({ "trailingBasisPoints": 500 })));
     assert_eq!(change(&stop, json!({ "stopPrice": "195" })).status, 422);

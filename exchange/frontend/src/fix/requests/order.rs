@@ -45,7 +45,9 @@ pub(super) fn read_terms(
             }
         },
         // The order may be good till date, and stay so.
-        _ if keeps_unnamed && message.get(tags::TIME_IN_FORCE).is_none() => read_expiry(message, calendar)?.unwrap_or(Nanos(0)),
+        _ if keeps_unnamed && message.get(tags::TIME_IN_FORCE).is_none() => {
+            read_expiry(message, calendar)?.unwrap_or(Nanos(0))
+        }
         _ => Nanos(0),
     };
     let self_trade = read_self_trade(message)?.unwrap_or(self_trade);

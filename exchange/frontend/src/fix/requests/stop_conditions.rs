@@ -73,7 +73,9 @@ pub(super) fn read(
         let trail = u32::try_from(ticks).ok().zip(u32::try_from(basis_points).ok());
         match trail.map(|(ticks, basis_points)| Trail { ticks, basis_points, tick: Price(0) }) {
             // A replace may repeat the StopPx of the order's report, which moves nothing.
-            _ if terms.order_type != OrderType::Stop || message.get(tags::STOP_PX).is_some() && !is_replace(message) => {
+            _ if terms.order_type != OrderType::Stop
+                || message.get(tags::STOP_PX).is_some() && !is_replace(message) =>
+            {
                 return unsupported(
                     "TrailTicks(5056) and TrailBasisPoints(5057) need OrdType(40)=3 without StopPx(99)",
                 );
@@ -89,7 +91,8 @@ pub(super) fn read(
     }
     let fields = NumberReader { message, instrument };
     let limit = message.get(tags::STOP_LOSS_LIMIT_PX).map(|_| fields.price(&STOP_LOSS_LIMIT)).transpose();
-    let keeps_stop_price = keeps_unnamed(message, instruments.rules) && message.get(tags::STOP_LOSS_PX).is_none();
+    let keeps_stop_price =
+        keeps_unnamed(message, instruments.rules) && message.get(tags::STOP_LOSS_PX).is_none();
     let stop_price = if keeps_stop_price { Ok(Price(0)) } else { fields.price(&STOP_LOSS) };
     match stop_price.and_then(|stop_price| Ok((stop_price, limit?))) {
         // In a replace, 0 removes the limit.

@@ -328,13 +328,19 @@ impl ClientSessions {
         };
         let ready: Vec<_> = self.work.missing_events.extract_if(.., is_readable).collect();
         for &(wanted, upto) in &ready {
-            let index = self.clients.by_session.get(&wanted.session);
-            let cached = index
-                .and_then(|index| self.recent_events.find(self.clients[*index].core.latest_cached, &wanted));
-            // If a cached event cannot be decoded, the loggers' copy decides whether that is an error.
-            let fetched = cached.map(|events| archive::FetchedReports { wanted, events });
-            if fetched.is_none_or(|fetched| self.handle_fetched(now, &fetched).is_err()) {
+            let cached = self.clients.by_session.get(&wanted.session).and_then(|&index| {
+                Some((index, self.recent_events.find(self.clients[index].core.latest_cached, &wanted)?))
+            });
+            let Some((index, events)) = cached else {
                 out(SessionOutput::Fetch(wanted, upto));
+                continue;
+            };
+            if self.handle_fetched(now, &archive::FetchedReports { wanted, events }).is_err() {
+                // The loggers' copy of the remaining events decides whether that is an error.
+                self.recent_events.clear();
+                let missing = self.clients[index].core.delivery.fetch_missing();
+                self.work.missing_events.extend(missing.map(|reports| (reports, upto)));
+                self.work.enqueue(index);
             }
         }
         ready.len()

@@ -74,7 +74,7 @@ impl RecentEvents {
         }
     }
 
-    fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.discard_older();
         self.discard_older();
     }
@@ -102,8 +102,14 @@ impl RecentEvents {
             found.extend((report <= wanted.upto).then_some(event));
             offset = previous;
         }
-        found.reverse();
-        Some(found.concat())
+        let mut events = Vec::new();
+        for event in found.into_iter().rev() {
+            let start = events.len();
+            events.extend_from_slice(event);
+            // Events from the engine of this process have no checksum yet.
+            prelude::seal(&mut events[start..]);
+        }
+        Some(events)
     }
 }
 
@@ -149,6 +155,16 @@ mod tests {
         assert_eq!(recent.find(latest, &range(98, 101)), None, "the last one was not cached");
         recent.clear();
         assert_eq!(recent.find(latest, &range(99, 100)), None);
+    }
+
+    #[test]
+    fn an_event_of_the_local_engine_is_returned_with_a_checksum() {
+        let (mut recent, mut latest) =
+            (RecentEvents { capacity: 4 << 10, ..RecentEvents::default() }, LatestEntry::default());
+        let mut local = event(1, 1);
+        local[..4].fill(0);
+        recent.push(&mut latest, &Event::read_verified(&local).unwrap());
+        assert_eq!(recent.find(latest, &range(0, 1)), Some(event(1, 1)));
     }
 
     #[test]

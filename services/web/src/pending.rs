@@ -84,12 +84,19 @@ pub(crate) struct PendingRequests<T = RequestOutcome> {
     /// The number of entries in `requests`. It lets the event thread skip the lock while there are none.
     count: AtomicUsize,
     next_id: AtomicU64,
+    /// The number of the last event that has arrived from the loggers.
+    last_event: AtomicU64,
 }
 
 impl<T> Default for PendingRequests<T> {
     fn default() -> Self {
         let requests = Requests { waiting: BTreeMap::new(), reported: BTreeMap::new() };
-        Self { requests: Mutex::new(requests), count: AtomicUsize::new(0), next_id: AtomicU64::new(0) }
+        Self {
+            requests: Mutex::new(requests),
+            count: AtomicUsize::new(0),
+            next_id: AtomicU64::new(0),
+            last_event: AtomicU64::new(0),
+        }
     }
 }
 
@@ -104,6 +111,8 @@ struct Requests<T> {
 #[derive(Debug)]
 struct Waiter<T> {
     request_id: u64,
+    /// The last event that had arrived when the request was registered.
+    after: Outbound,
     /// The request's first event has arrived, but more, such as fills, may follow.
     is_incomplete: bool,
     resolve: oneshot::Sender<T>,
@@ -152,7 +161,8 @@ impl<T> PendingRequests<T> {
             return None;
         }
         let number = self.next_id.fetch_add(1, Ordering::Relaxed);
-        requests.waiting.insert(key, Waiter { request_id: number, is_incomplete: false, resolve });
+        let after = Outbound(self.last_event.load(Ordering::Acquire));
+        requests.waiting.insert(key, Waiter { request_id: number, after, is_incomplete: false, resolve });
         self.update_count(&requests);
         Some(PendingRequest { pending: self, key, number, outcome })
     }
@@ -171,10 +181,21 @@ impl<T> PendingRequests<T> {
     }
 
     /// Resolves a request from a gateway report, and arranges for its event to be ignored when that arrives
-    /// from the loggers.
-    pub(crate) fn resolve_reported(&self, session: SessionId, name: ClOrdId, outcome: T) {
+    /// from the loggers. `event` is that event's number, if the report gives it.
+    pub(crate) fn resolve_reported(
+        &self,
+        session: SessionId,
+        name: ClOrdId,
+        event: Option<Outbound>,
+        outcome: T,
+    ) {
         let key = (session, name);
         let mut requests = self.lock();
+        // A report that its event has overtaken belongs to an earlier attempt. Taking that attempt's rejection for the
+        // answer would tell the client that a retry did nothing, while it executes.
+        if event.zip(requests.waiting.get(&key)).is_some_and(|(event, waiting)| event <= waiting.after) {
+            return;
+        }
         let Some(waiting) = requests.waiting.remove(&key) else { return };
         if !waiting.is_incomplete {
             *requests.reported.entry(key).or_default() += 1;
@@ -238,6 +259,7 @@ impl OutcomeTracker {
     pub(crate) fn record(&mut self, event: &Event<'_>, pending: &PendingRequests) {
         let header = event.header();
         self.command = header.cause_seq;
+        pending.last_event.store({ header.outbound }.0, Ordering::Release);
         if pending.count.load(Ordering::Acquire) == 0 || header.copied().is_some() {
             return;
         }
@@ -343,18 +365,29 @@ mod tests {
     }
 
     #[test]
+    fn the_late_report_of_a_rejected_request_does_not_answer_its_retry() {
+        let pending = PendingRequests::default();
+        pending.last_event.store(7, Ordering::Release);
+        let mut retry = pending.register(SESSION, name("a")).expect("event 7 has answered the first attempt");
+        pending.resolve_reported(SESSION, name("a"), Some(Outbound(7)), RequestOutcome::TooOld);
+        assert_eq!(retry.try_outcome(), None);
+        pending.resolve_reported(SESSION, name("a"), Some(Outbound(8)), RequestOutcome::Done(OrderId(1)));
+        assert_eq!(retry.try_outcome(), Some(RequestOutcome::Done(OrderId(1))));
+    }
+
+    #[test]
     fn the_event_of_an_answered_request_does_not_answer_its_successor() {
         let (pending, key) = (PendingRequests::default(), (SESSION, name("a")));
         let register = || pending.register(SESSION, name("a")).expect("the first one was answered");
         drop(register());
         let first = register();
-        pending.resolve_reported(SESSION, name("a"), RequestOutcome::Lost);
+        pending.resolve_reported(SESSION, name("a"), None, RequestOutcome::Lost);
         drop(first);
         let mut second = register();
         assert_eq!(pending.handle_event(&key), None, "it belongs to the first one");
         let number = pending.handle_event(&key).expect("this one is its own");
         // The request's first event has arrived, and the gateway's report overtakes the remaining ones.
-        pending.resolve_reported(SESSION, name("a"), RequestOutcome::Lost);
+        pending.resolve_reported(SESSION, name("a"), None, RequestOutcome::Lost);
         assert_eq!(second.try_outcome(), Some(RequestOutcome::Lost));
         let mut third = register();
         pending.resolve_request(&key, number, RequestOutcome::Done(OrderId(1)));

@@ -73,25 +73,27 @@ struct OrderReports {
 
 impl OrderReports {
     fn handle(&mut self, report: Report) {
-        let (owner, id, outcome) = match report {
+        let (owner, id, event, outcome) = match report {
             Report::Execution(report) => return self.handle_execution(&report),
             Report::Rejected(report) if *report.text == *TooOld::TEXT.as_bytes() => {
-                (report.on_behalf_of, report.request_id, RequestOutcome::TooOld)
+                (report.on_behalf_of, report.request_id, report.event, RequestOutcome::TooOld)
             }
             Report::Rejected(report) => (
                 report.on_behalf_of,
                 report.request_id,
+                report.event,
                 RequestOutcome::EngineRejected { reason: report.reason, order: report.order_id },
             ),
             Report::MassCancelled(report) => (
                 report.on_behalf_of,
                 report.request_id,
+                report.event,
                 RequestOutcome::CancelledAll { orders: report.cancelled, event: report.event },
             ),
             _ => return,
         };
         if let Ok(id) = ClOrdId::key_of(&id) {
-            self.pending.resolve_reported(self.owner(owner), id, outcome);
+            self.pending.resolve_reported(self.owner(owner), id, Some(event), outcome);
         }
     }
 
@@ -125,6 +127,7 @@ impl OrderReports {
             self.pending.resolve_reported(
                 self.owner(report.on_behalf_of),
                 id,
+                Some(order.event),
                 RequestOutcome::Reported(order),
             );
         }

@@ -406,7 +406,7 @@ impl FixClient {
         if message.get(tags::LAST_RPT_REQUESTED) == Some(b"Y")
             && let Some((name, report)) = self.reporting.take()
         {
-            self.pending.resolve_reported(self.config.session, name, RequestOutcome::Reported(report));
+            self.pending.resolve_reported(self.config.session, name, None, RequestOutcome::Reported(report));
         }
     }
 
@@ -414,7 +414,7 @@ impl FixClient {
     fn handle_mass_cancel(&self, message: &Message<'_>, orders: u32) {
         if let Some(name) = cl_ord_id(message) {
             let outcome = RequestOutcome::CancelledAll { orders, event: self.last_event.next() };
-            self.pending.resolve_reported(self.config.session, name, outcome);
+            self.pending.resolve_reported(self.config.session, name, None, outcome);
         }
     }
 
@@ -428,7 +428,7 @@ impl FixClient {
         };
         let order = OrderId(message.u64(tags::ORDER_ID).unwrap_or(0));
         let outcome = RequestOutcome::EngineRejected { reason, order };
-        self.pending.resolve_reported(self.config.session, name, outcome);
+        self.pending.resolve_reported(self.config.session, name, None, outcome);
         true
     }
 

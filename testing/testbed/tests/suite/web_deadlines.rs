@@ -142,6 +142,13 @@ fn an_order_that_has_waited_for_a_stalled_sequencer_is_rejected_as_too_old() {
         code(&response) == (429, "exchangeBusy") && response.text("detail").starts_with("too old")
     });
     let key = rejected.expect("an order is rejected as too old");
-    wait::until("the same request is accepted if it is sent again", || post(&key).status == 201);
+    // A retry that times out on a slow machine may have executed, so the next one finds the order.
+    let mut may_have_executed = false;
+    wait::until("the same request is accepted if it is sent again", || {
+        let status = post(&key).status;
+        assert!(status != 200 || may_have_executed, "an attempt that was reported as rejected has executed");
+        may_have_executed |= status == 504;
+        status < 300
+    });
     cluster.stop();
 }

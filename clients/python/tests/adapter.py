@@ -86,11 +86,12 @@ class Adapter(unittest.TestCase):
             both = exchange.edit_order(both["id"], PAIR, "limit", "sell", None, limit, {"takeProfitPrice": 2150})
             self.assertEqual(float(both["info"].get("stopLossLimit") or 0), limit)
         plain = exchange.create_stop_loss_order(PAIR, "market", "sell", 1, None, 1800)
-        by_amount = exchange.create_order(PAIR, "market", "sell", 1, None, {"trailingAmount": 40})
-        self.assertEqual((plain["timeInForce"], by_amount["triggerPrice"]), ("GTC", 1900))
-        for order in *protected, plain, by_amount:
+        self.assertEqual(plain["timeInForce"], "GTC")
+        for order in *protected, plain:
             exchange.cancel_order(order["id"])
-        for params in {"takeProfitPrice": 2100}, {"trailingPercent": 0.001}, {"trailingAmount": 0.0000001}:
+        # An amount is a number of ticks only where all prices have the same tick, as AMZN's do.
+        self.assertEqual(exchange.order_request("AMZN/USD", "market", "sell", 1, None, {"trailingAmount": 5})["trailingTicks"], 500)
+        for params in {"takeProfitPrice": 2100}, {"trailingPercent": 0.001}, {"trailingAmount": 5}:
             self.assertRaisesRegex(ccxt.InvalidOrder, next(iter(params)), exchange.create_order, PAIR, "market", "sell", 1, None, params)
 
     def test_a_failed_batch_does_not_hide_the_batches_before_it(self):

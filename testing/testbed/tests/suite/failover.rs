@@ -93,7 +93,9 @@ fn a_process_stops_cleanly_after_two_long_handovers_have_timed_out() {
 #[test]
 fn two_engines_with_a_large_book_recover_from_an_epoch_that_is_lost() {
     const RESTING: usize = 60_000;
-    let (mut running, mut client) = start("[timing]\nfailover = \"2s\"\n[snapshot]\ncommands = 25000\n");
+    // The order must not expire while the loggers restart.
+    let (mut running, mut client) =
+        start("[timing]\nfailover = \"2s\"\nmax_order_age = \"10min\"\n[snapshot]\ncommands = 25000\n");
     let cluster = &mut running.cluster;
     let shutdown = Shutdown::default();
     for batch in 0..RESTING / 200 {

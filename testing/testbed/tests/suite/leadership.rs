@@ -47,11 +47,14 @@ fn a_gateway_trades_while_the_logger_in_its_process_waits_for_the_disk() {
             || hosts.metric(&format!("supervisor-{host}"), "lockstep_supervisor_leading") == Some(1.0)
     };
     let stalled = (1..=3).find(|host| !leads(host)).unwrap();
+    let promise = hosts.path(&format!("data/logger-{stalled}/promise"));
+    let before = std::fs::read(&promise).unwrap();
     hosts.stall_disk(stalled);
     // For a new epoch each logger syncs its promise, in the thread that it shares with the gateway.
     hosts.console(&format!("promote sequencer-{} --by test --why test --yes", 6 - leader - stalled));
     hosts.place(stalled, "after", 20);
-    let unsynced = hosts.path(&format!("data/logger-{stalled}/promise.new"));
-    wait::until("the logger waits for its disk", || unsynced.exists());
+    wait::until("the logger has written its promise, and waits for its disk", || {
+        std::fs::read(&promise).unwrap() != before
+    });
     hosts.place(stalled, "later", 20);
 }

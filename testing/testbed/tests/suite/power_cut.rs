@@ -144,8 +144,12 @@ fn an_operator_continues_without_two_loggers_while_the_sequencer_runs() {
     );
     let word = ["--accept-loss", "--by", "desk", "--why", "a test"];
     let (accepted, text) = recover(&configuration, &word);
-    assert!(accepted && text.contains("The loss is accepted: epoch 2"), "{text}");
+    assert!(accepted && text.contains("The loss is accepted: epoch "), "{text}");
     client.order_until("after", |answer| answer.contains("|150=0|"));
+
+    // An epoch that was reserved for a standby is skipped.
+    let recovered =
+        text.split("accepted: epoch ").nth(1).and_then(|rest| rest.split(' ').next()?.parse().ok()).unwrap();
 
     // They had a vote each, and return as learners of the new history.
     for name in ["logger-2", "logger-3"] {
@@ -153,7 +157,7 @@ fn an_operator_continues_without_two_loggers_while_the_sequencer_runs() {
     }
     wait::until("an epoch has opened in which all loggers vote", || {
         cluster.poll().unwrap();
-        cluster.board().leader().is_some_and(|leader| leader.epoch.0 >= 3)
+        cluster.board().leader().is_some_and(|leader| leader.epoch.0 > recovered)
     });
     cluster.stop().unwrap();
 }

@@ -130,14 +130,15 @@ fn a_change_to_synced_after_a_power_cut_does_not_hide_the_loss() {
 }
 
 #[test]
-fn a_logger_that_cannot_write_is_named_with_the_cause() {
+fn a_logger_that_cannot_start_is_named_with_the_cause() {
     let mut hosts = Hosts::new(1, "");
     hosts.start_all();
     hosts.stop_all();
-    // The logger now fails at the same step as on a full disk.
-    std::fs::create_dir(hosts.path("data/logger-1/promise.new")).unwrap();
+    // The logger now fails at every start, as on a broken disk.
+    let cause = "data/logger-1/promise";
+    std::fs::remove_file(hosts.path(cause)).unwrap();
+    std::fs::create_dir(hosts.path(cause)).unwrap();
     hosts.start(1);
-    let cause = "data/logger-1/promise.new";
     wait::until("the status names it", || hosts.console("status --once").contains(cause));
     let refusal = recover(&hosts, "", cause).unwrap_err();
     assert!(refusal.contains("logger-1 keeps being restarted"), "{refusal}");

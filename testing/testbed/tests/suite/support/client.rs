@@ -46,7 +46,7 @@ impl Client {
                 client.received += &String::from_utf8_lossy(&bytes[..read]).replace('\x01', "|");
             }
             if client.received.contains("|35=A|") {
-                client.wait_for("|35=A|");
+                client.take_logon();
                 return client;
             }
             std::thread::park_timeout(Duration::from_millis(50));
@@ -76,8 +76,13 @@ impl Client {
     /// Logs on with more fields in the Logon, such as a password.
     pub(crate) fn log_on_with(comp_id: &'static str, stream: Box<dyn Stream>, fields: &str) -> Self {
         let mut client = Self::begin_logon(comp_id, stream, fields);
-        client.wait_for("|35=A|");
+        client.take_logon();
         client
+    }
+
+    /// Keeps what follows the Logon, since missed reports can arrive in the same read.
+    fn take_logon(&mut self) {
+        self.take_message(|message| message.contains("|35=A|"));
     }
 
     fn begin_logon(comp_id: &'static str, stream: Box<dyn Stream>, fields: &str) -> Self {

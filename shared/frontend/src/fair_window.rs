@@ -17,8 +17,8 @@ use wire::Nanos;
 /// The delay never limits the window to fewer requests than this. A smaller window would lower the throughput,
 /// because the loggers sync many commands at once.
 pub const MIN_WINDOW: u32 = 256;
-/// The target delay is this fraction of the patience (see [`Progress::patience`]): 62 ms by default.
-const TARGET_DIVISOR: u64 = 16;
+/// The target delay is this fraction of the patience (see [`Progress::patience`]): 31 ms by default.
+const TARGET_DIVISOR: u64 = 32;
 /// A queue counts as standing while its delay exceeds this fraction of the patience: 250 ms by default. That
 /// is well above the delay of a busy cluster that keeps up.
 const STANDING_DIVISOR: u64 = 4;

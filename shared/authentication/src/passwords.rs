@@ -90,7 +90,7 @@ impl PasswordThread {
         // them.
         spawn_essential("slow-passwords", shutdown, move |_| slow_checks.iter().for_each(&*verify_slow))?;
         spawn_essential("passwords", shutdown, move |_| {
-            check_passwords(file, &receiver, &pass_on, &*verify)
+            check_passwords(file, &receiver, &pass_on, &*verify);
         })?;
         Ok(Self { checks, verdicts, submitted: 0, slow: BTreeSet::new(), credentials })
     }

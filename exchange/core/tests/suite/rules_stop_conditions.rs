@@ -81,7 +81,7 @@ fn the_last_price_must_lie_between_the_two_prices() {
 fn a_replace_keeps_the_terms_that_it_does_not_name() {
     let mut venue = trading_at_100();
     let lasting = with_terms(order(ALICE, "a", Side::Sell, 10, 120), |terms| {
-        terms.time_in_force = TimeInForce::GoodTillCancel
+        terms.time_in_force = TimeInForce::GoodTillCancel;
     });
     protect(&mut venue, &lasting, 90, 85);
     let mut change = |id, stop_price| {

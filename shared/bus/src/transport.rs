@@ -99,7 +99,7 @@ pub trait Publication {
         None
     }
 
-    /// Marks the frames below this number as no longer needed.
+    /// Marks the frames below this number as no longer needed. Requests for them are ignored.
     fn release_below(&mut self, number: u64);
 
     /// Ends the session: end-of-session packets are sent periodically, and retransmit requests are still

@@ -22,6 +22,8 @@ pub struct FrameRing {
     next_number: u64,
     /// The owner no longer needs frames below this number. Never above `next_number`.
     released_below: u64,
+    /// Whether the owner releases frames at all.
+    has_released: bool,
     /// The memory budget for frames that are too long for a slot and are allocated separately.
     max_long_bytes: usize,
     /// Frames before `oldest` that were evicted from the slots but are retained because of a burst.
@@ -42,6 +44,7 @@ impl FrameRing {
             oldest: first,
             next_number: first,
             released_below: first,
+            has_released: false,
             max_long_bytes: usize::MAX,
             overflow: Overflow::default(),
         }
@@ -123,7 +126,13 @@ impl FrameRing {
     /// Marks the frames below `number` as no longer needed. Calls with a lower number than before have no
     /// effect.
     pub fn release_below(&mut self, number: u64) {
+        self.has_released = true;
         self.released_below = self.released_below.max(number.min(self.next_number));
+    }
+
+    /// How many frames from `first` on have been released by [`FrameRing::release_below`].
+    pub(crate) const fn released_from(&self, first: u64) -> u64 {
+        if self.has_released { self.released_below.saturating_sub(first) } else { 0 }
     }
 
     /// Number of frames that were pushed and not released.

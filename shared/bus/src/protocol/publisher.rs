@@ -225,7 +225,11 @@ impl Publisher {
 
     /// Handles a peer's retransmit request. The caller has checked the session.
     pub fn handle_request(&mut self, peer: SocketAddr, first: u64, count: u16) {
-        if count > 0 && count <= MAX_COUNT {
+        // A gateway releases its commands once they are committed. A sequencer that lacks one of them has continued
+        // after a loss of history, and must not get it: the client may since have been told that it never executed.
+        let released = u16::try_from(self.ring.released_from(first)).unwrap_or(u16::MAX);
+        if count > released && count <= MAX_COUNT {
+            let (first, count) = (first + u64::from(released), count - released);
             if self.ring.overflow.get(first).is_some() {
                 self.burst_kept_until = Nanos(u64::MAX);
             }

@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 fn nothing_that_the_survivors_acknowledge_after_a_recovery_is_lost() {
     let mut happened = BTreeSet::new();
     // In seeds 136 and 462, a gateway fetches reports just as the abandoned logger becomes reachable. In 943, the hot engine
-    // restarts while the supervisors are down, so nobody sends the events that a journal lacks.
-    for seed in (0..30).chain([136, 462, 943]) {
+    // restarts while the supervisors are down, so nobody sends the events that a journal lacks. In 889 and 929, the new
+    // leader asks an abandoned gateway for commands that only the abandoned history has committed.
+    for seed in (0..30).chain([136, 462, 889, 929, 943]) {
         let outcome = run_plan(Plan::with_recovery(seed), false);
         assert_eq!(outcome.violation, None, "seed {seed}");
         happened.extend(outcome.counts.into_keys());

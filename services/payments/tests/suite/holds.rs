@@ -176,6 +176,12 @@ fn a_restored_database_remembers_a_release_of_nothing() {
         world.back_up_database().await;
         let backup = world.back_up_wallet().await;
         release(&world, "c-alice", "delivered", None).await;
+        // The service replaces a marker only if it has seen it in the wallet.
+        let markers =
+            "SELECT COUNT(*) FROM wallet_operation WHERE kind = 'HOLD' AND wallet_position IS NOT NULL";
+        let has_seen_marker =
+            async || world.in_database(|database| database.count(markers, &[]).unwrap()) == 1;
+        world.hurry_until("the marker is in the wallet", has_seen_marker).await;
         world.settle().await;
         world.restore_wallet(&backup).await;
         assert!(world.repair().0);

@@ -22,7 +22,8 @@ pub enum ControlRecord {
     /// Grants an epoch to a sequencer process. The epoch must be above any reserved one, unless the record
     /// *activates* the reservation by naming its epoch and its holder.
     Grant {
-        /// The expected highest granted epoch. The record has no effect if the actual one differs.
+        /// The latest granted epoch that the proposer knew. The record is ignored if another has been granted
+        /// since, as in a compare-and-swap.
         after: Epoch,
         /// The epoch.
         epoch: Epoch,
@@ -78,7 +79,8 @@ pub enum ControlRecord {
     /// Records that an operator accepts data loss: the next epoch may start from these loggers even if they
     /// lack committed frames.
     Recover {
-        /// The expected highest granted epoch. The record has no effect if the actual one differs.
+        /// The latest granted epoch that the proposer knew. The record is ignored if another has been granted
+        /// since, as in a compare-and-swap.
         after: Epoch,
         /// The surviving loggers, each with its last log position.
         loggers: Vec<SurvivingLogger>,
@@ -123,7 +125,8 @@ pub enum ControlRecord {
     },
     /// Reserves the next epoch for a standby sequencer, which may start it without a further record.
     Reserve {
-        /// The expected highest granted epoch. The record has no effect if the actual one differs.
+        /// The latest granted epoch that the proposer knew. The record is ignored if another has been granted
+        /// since, as in a compare-and-swap.
         after: Epoch,
         /// The epoch, which must be the lowest one that was never granted or reserved.
         epoch: Epoch,

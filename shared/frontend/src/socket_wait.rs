@@ -23,9 +23,9 @@ pub(crate) struct SampleTimer {
 }
 
 impl SampleTimer {
-    /// Called at every poll. If a sample is due, returns the time of arrival to assume for bytes that are
-    /// new. After a stall, they may have arrived at any time during it. Its start is assumed, because
-    /// rejecting a recent order does less harm than executing an old one.
+    /// Returns `None` until the sockets are due to be sampled, and then the arrival time to record for the bytes
+    /// received since the last sample. That is normally `now`. If the process has stalled, it is the start of
+    /// the stall, because rejecting a recent order does less harm than executing an old one.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<Nanos> {
         let stalled_at = self.last_poll.replace(now).filter(|last| now.since(*last) > MAX_POLL_INTERVAL);
         if now < self.due {
@@ -41,7 +41,8 @@ impl SampleTimer {
 pub(crate) struct WaitingBytes(VecDeque<(Nanos, usize)>);
 
 impl WaitingBytes {
-    /// Notes that the socket holds `unread` bytes, of which those not seen before came at `arrived`.
+    /// Records that the socket's receive buffer holds `unread` bytes. Any bytes beyond those of earlier samples
+    /// get the arrival time `arrived`.
     pub(crate) fn handle_sample(&mut self, arrived: Nanos, unread: usize) {
         let known: usize = self.0.iter().map(|(_, count)| count).sum();
         // Under TLS, a read takes more bytes from the socket than it returns.

@@ -33,7 +33,8 @@ impl MemoryKeeper {
         if std::env::var("LD_PRELOAD").is_ok_and(|libraries| libraries.contains("vgpreload")) {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        // SAFETY: the range holds no descriptor, so this only shows whether the keeper's calls will succeed.
+        // Check that the kernel supports `close_range`, which the keeper needs.
+        // SAFETY: no file descriptor has the number `u32::MAX`, so the call closes nothing.
         if unsafe { libc::syscall(libc::SYS_close_range, u32::MAX, u32::MAX, 0) } != 0 {
             return Err(io::Error::last_os_error());
         }

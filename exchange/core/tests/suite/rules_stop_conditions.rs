@@ -138,7 +138,7 @@ fn a_bust_moves_a_stop_back_to_the_best_trade_that_stands() {
     trail(&mut venue, "a", 4, 0);
     trade(&mut venue, 120);
     trade(&mut venue, 500);
-    // A replace must not fix the stop at the price that is about to be busted.
+    // The order is replaced while it trails the price of 500. The bust must still move it back.
     let mut request = replace(ALICE, "b", "a", Side::Sell, 10, 0);
     (request.terms.order_type, request.terms.time_in_force) = (OrderType::Stop, TimeInForce::GoodTillCancel);
     assert_eq!(venue.run(&request), ["b replaces a"]);

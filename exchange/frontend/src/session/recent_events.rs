@@ -66,7 +66,8 @@ impl RecentEvents {
         self.newer.clear();
     }
 
-    /// Empties the cache while engines disagree, and once more afterwards. It may hold the wrong engine's events.
+    /// Empties the cache while the engines' digests differ, and again when the dispute is settled, because the
+    /// cached events may come from the engine that diverged.
     pub(super) fn handle_disputes(&mut self, disputes: &Disputes) {
         if disputes.number > self.settled_dispute {
             self.clear();

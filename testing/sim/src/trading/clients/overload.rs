@@ -17,7 +17,8 @@ const POLITE: usize = 1;
 const GREEDY_THINK_TIME: Nanos = Nanos::from_micros(330);
 const MAX_GREEDY_IN_FLIGHT: usize = 1_500;
 
-/// The checks begin once the queue has built up, has stood long enough for the gateway to limit its window, and has drained.
+/// When the checks of fairness begin. The gateway reacts to overload only after a second of long delays, and its backlog
+/// then needs time to drain.
 const CHECKED_FROM: Nanos = Nanos::from_millis(3_500);
 /// No fault may begin before this time.
 pub(crate) const CHECKED_UNTIL: Nanos = Nanos::from_millis(5_500);

@@ -2,8 +2,7 @@
 
 use crate::serving_support::{Logger, frames};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::fs::File;
-use std::net::TcpStream;
+use socket2::{Domain, Socket, Type};
 use std::sync::atomic::{AtomicBool, Ordering};
 use testing::own_process;
 use tracing::{Event, Level, Metadata, span};
@@ -38,16 +37,13 @@ fn a_server_without_free_descriptors_continues_when_some_are_free_again() {
     tracing::subscriber::set_global_default(Warnings).unwrap();
     let logger = Logger::start(&frames(4));
     let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: Some(64), ..limit }).unwrap();
-    let mut held = Vec::new();
-    while let Ok(file) = File::open("/dev/null") {
-        held.push(file);
-    }
-    // One descriptor is left for the client's end of a connection, and none for the server's.
-    held.pop();
-    let waiting = TcpStream::connect(logger.peer.address).unwrap();
-    testing::wait::until("the server fails to accept it", || HAS_WARNED.load(Ordering::Acquire));
-    drop(held);
+    let waiting = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    // The standard streams use up this limit. Opening files until none is left would race with the server, whose
+    // `accept` holds a descriptor while it waits.
+    setrlimit(Resource::Nofile, Rlimit { current: Some(3), ..limit }).unwrap();
+    waiting.connect(&logger.peer.address.into()).unwrap();
+    testing::wait::until("the server fails to accept", || HAS_WARNED.load(Ordering::Acquire));
+    setrlimit(Resource::Nofile, limit).unwrap();
     assert!(logger.connect().list_snapshots().unwrap().is_empty());
     drop(waiting);
 }

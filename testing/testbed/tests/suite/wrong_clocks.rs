@@ -3,6 +3,8 @@
 use crate::support::client::value;
 use crate::support::hosts::{Hosts, text_of};
 use node::Clock;
+use rustix::process::Signal;
+use std::time::Duration;
 use testing::wait;
 use wire::Nanos;
 
@@ -24,6 +26,36 @@ fn seconds_ahead(hosts: &Hosts, host: usize, name: &str) -> i64 {
     let report = hosts.client(host).order_until(name, |report| report.contains("|150=0|"));
     let stamp = fix::timestamp::parse(value(&report, 60).as_bytes()).unwrap();
     (stamp.0.cast_signed() - Clock::start().now().0.cast_signed()) / Nanos::SECOND.0.cast_signed()
+}
+
+/// Checks that a host's gateway has a fresh order accepted, and one rejected that waited in its socket for
+/// longer than the default `max_order_age`.
+fn check_that_only_old_orders_expire(hosts: &Hosts, host: usize, name: &str) {
+    let mut client = hosts.client(host);
+    // The gateway itself may reject an order just after the pause, so there are several attempts.
+    let has_expired = (0..10).any(|attempt| {
+        client.order_until(&format!("{name}-fresh-{attempt}-"), |report| report.contains("|150=0|"));
+        let old = format!("{name}-old-{attempt}");
+        hosts.signal(host, Signal::STOP);
+        client.order(&old);
+        std::thread::park_timeout(Duration::from_secs(3));
+        hosts.signal(host, Signal::CONT);
+        client.take_message(|message| message.contains(&format!("|11={old}|"))).contains("|58=too old")
+    });
+    assert!(has_expired);
+}
+
+#[test]
+fn a_gateway_whose_clock_is_wrong_expires_only_old_orders() {
+    let mut hosts = Hosts::new(3, &open_market());
+    hosts.start_all();
+    let wrong = hosts.leader() % 3 + 1;
+    for (name, seconds) in [("ahead", 30), ("behind", -30)] {
+        hosts.stop(wrong);
+        hosts.set_clock(wrong, seconds);
+        hosts.start(wrong);
+        check_that_only_old_orders_expire(&hosts, wrong, name);
+    }
 }
 
 #[test]
@@ -113,6 +145,7 @@ fn a_log_that_has_run_ahead_returns_to_the_present() {
 
     hosts.console(&format!("reset-time {operator}"));
     assert!(seconds_ahead(&hosts, 1, "reset").abs() < 600);
+    check_that_only_old_orders_expire(&hosts, 1, "reset");
     hosts.stop_all();
     hosts.start_all();
     assert!(seconds_ahead(&hosts, 1, "again").abs() < 600);

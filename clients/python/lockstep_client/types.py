@@ -205,11 +205,11 @@ class Change(TypedDict):
 
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
-    stopLossLimit: NotRequired[Decimal | str | None]  #: The new limit after the stop-loss has triggered.
-    stopLossPrice: NotRequired[Decimal | str | None]  #: The new price of the order's stop-loss.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
-    trailingBasisPoints: NotRequired[int | None]  #: The new distance of a trailing stop in basis points.
-    trailingTicks: NotRequired[int | None]  #: The new distance of a trailing stop in ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
 
 
 class ChangeOf(TypedDict):
@@ -220,11 +220,11 @@ class ChangeOf(TypedDict):
     idempotencyKey: NotRequired[str | None]  #: The request's idempotency key.
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
-    stopLossLimit: NotRequired[Decimal | str | None]  #: The new limit after the stop-loss has triggered.
-    stopLossPrice: NotRequired[Decimal | str | None]  #: The new price of the order's stop-loss.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
-    trailingBasisPoints: NotRequired[int | None]  #: The new distance of a trailing stop in basis points.
-    trailingTicks: NotRequired[int | None]  #: The new distance of a trailing stop in ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
 
 
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
@@ -532,13 +532,13 @@ class NewOrder(TypedDict):
     quantity: NotRequired[Decimal | str | None]  #: The order quantity. Give either this or `amount`.
     selfTradePrevention: NotRequired[SelfTradePrevention | None]
     side: Side  #: Buy or sell.
-    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Default: it executes at the market.
-    stopLossPrice: NotRequired[Decimal | str | None]  #: For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
     stopPrice: NotRequired[Decimal | str | None]  #: The trigger price, for `stop` and `stopLimit`.
     symbol: str  #: The instrument's symbol.
     timeInForce: NotRequired[Lasting | None]
-    trailingBasisPoints: NotRequired[int | None]  #: Like `trailingTicks`, but in hundredths of a percent of the best price.
-    trailingTicks: NotRequired[int | None]  #: For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
 
 
 class NewReversal(TypedDict):
@@ -599,20 +599,22 @@ class Order(TypedDict):
     id: str  #: The order id assigned by the exchange.
     orderType: OrderType  #: The order type.
     postOnly: bool  #: Whether the order is post-only: rejected if it would match on entry.
+    predecessorId: NotRequired[str | None]  #: The order whose stop-loss this market order continues in an auction. Absent for other orders.
     price: NotRequired[Decimal | None]  #: The limit price, if any.
     quantity: Decimal  #: The total quantity, including the filled quantity.
     remainingQuantity: Decimal  #: The quantity still open.
     selfTradePrevention: SelfTradePrevention  #: The self-trade prevention mode.
     side: Side  #: Buy or sell.
     status: Status  #: The order's status.
-    stopLossLimit: NotRequired[Decimal | None]  #: The order's limit once its stop-loss has triggered. Absent if it then executes at the market.
-    stopLossPrice: NotRequired[Decimal | None]  #: The price at which the stop-loss of a limit order triggers. Absent for other orders.
-    stopLossTriggered: NotRequired[bool | None]  #: Whether the stop-loss has triggered. `price` is then the limit at which the order executes.
+    stopLossLimit: NotRequired[Decimal | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
+    stopLossPrice: NotRequired[Decimal | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
+    stopLossTriggered: NotRequired[bool | None]  #: Whether the stop-loss has triggered. The order's price is then the limit at which it executes.
     stopPrice: NotRequired[Decimal | None]  #: The trigger price of a stop order. For a trailing stop, it is the current one.
+    successorId: NotRequired[str | None]  #: Only in the answer about this single order: the market order that has taken the rest to an auction, after the stop-loss has triggered. The fills and the status are then those of both orders together.
     symbol: str  #: The instrument's symbol.
     timeInForce: TimeInForce  #: The time in force.
-    trailingBasisPoints: NotRequired[int | None]  #: The distance of a trailing stop in basis points.
-    trailingTicks: NotRequired[int | None]  #: The distance of a trailing stop in ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
 
 
 OrderFilter: TypeAlias = 'Literal["open", "closed", "all"]'

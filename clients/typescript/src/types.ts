@@ -234,15 +234,15 @@ export interface Change {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
-  /** The new limit after the stop-loss has triggered. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
   stopLossLimit?: Decimal | null;
-  /** The new price of the order's stop-loss. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
   stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
-  /** The new distance of a trailing stop in basis points. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
   trailingBasisPoints?: number | null;
-  /** The new distance of a trailing stop in ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
   trailingTicks?: number | null;
 }
 
@@ -258,15 +258,15 @@ export interface ChangeOf {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
-  /** The new limit after the stop-loss has triggered. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
   stopLossLimit?: Decimal | null;
-  /** The new price of the order's stop-loss. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
   stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
-  /** The new distance of a trailing stop in basis points. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
   trailingBasisPoints?: number | null;
-  /** The new distance of a trailing stop in ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
   trailingTicks?: number | null;
 }
 
@@ -667,18 +667,18 @@ export interface NewOrder {
   selfTradePrevention?: SelfTradePrevention | null;
   /** Buy or sell. */
   side: Side;
-  /** The order's limit once its stop-loss has triggered. Default: it executes at the market. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
   stopLossLimit?: Decimal | null;
-  /** For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
   stopLossPrice?: Decimal | null;
   /** The trigger price, for `stop` and `stopLimit`. */
   stopPrice?: Decimal | null;
   /** The instrument's symbol. */
   symbol: string;
   timeInForce?: Lasting | null;
-  /** Like `trailingTicks`, but in hundredths of a percent of the best price. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
   trailingBasisPoints?: number | null;
-  /** For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
   trailingTicks?: number | null;
 }
 
@@ -762,6 +762,8 @@ export interface Order {
   orderType: OrderType;
   /** Whether the order is post-only: rejected if it would match on entry. */
   postOnly: boolean;
+  /** The order whose stop-loss this market order continues in an auction. Absent for other orders. */
+  predecessorId?: string | null;
   /** The limit price, if any. */
   price?: Decimal | null;
   /** The total quantity, including the filled quantity. */
@@ -774,21 +776,23 @@ export interface Order {
   side: Side;
   /** The order's status. */
   status: Status;
-  /** The order's limit once its stop-loss has triggered. Absent if it then executes at the market. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
   stopLossLimit?: Decimal | null;
-  /** The price at which the stop-loss of a limit order triggers. Absent for other orders. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
   stopLossPrice?: Decimal | null;
-  /** Whether the stop-loss has triggered. `price` is then the limit at which the order executes. */
+  /** Whether the stop-loss has triggered. The order's price is then the limit at which it executes. */
   stopLossTriggered?: boolean | null;
   /** The trigger price of a stop order. For a trailing stop, it is the current one. */
   stopPrice?: Decimal | null;
+  /** Only in the answer about this single order: the market order that has taken the rest to an auction, after the stop-loss has triggered. The fills and the status are then those of both orders together. */
+  successorId?: string | null;
   /** The instrument's symbol. */
   symbol: string;
   /** The time in force. */
   timeInForce: TimeInForce;
-  /** The distance of a trailing stop in basis points. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
   trailingBasisPoints?: number | null;
-  /** The distance of a trailing stop in ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
   trailingTicks?: number | null;
 }
 

@@ -1,6 +1,7 @@
 //! The client's request, response, report and error types.
 
 use sbe::accounts::{AccountReport, AccountRequest};
+use sbe::attributes::{AttributedOrder, AttributedReplace};
 use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
 use sbe::markets::{Markets, MarketsRequest, PhaseChange};
@@ -81,6 +82,8 @@ requests!(
     DetailedReplace,
     ConditionalOrder,
     ConditionalReplace,
+    AttributedOrder,
+    AttributedReplace,
     QuoteProtection,
     AccountRequest,
 );

@@ -47,6 +47,7 @@ pub use driver::Client;
 pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
 pub use sbe::accounts::{AccountReport, AccountRequest};
+pub use sbe::attributes::{AttributeValue, AttributedOrder, AttributedReplace};
 pub use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails, Party, ShortSale};
 pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
 pub use sbe::markets::{Market, PhaseChange};
@@ -57,4 +58,5 @@ pub use sbe::quotes::{
 pub use sbe::session::{ReferenceData, RejectCode};
 pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 pub use session::{Config, Output, Session};
+pub use wire::attributes;
 pub use {sbe, wire};

@@ -11,9 +11,11 @@ use calendar::{CalendarStep, ScheduledStep, TradingCalendar};
 use node::configuration::Entry;
 use node::{Configuration, FoundingCommand};
 use std::collections::VecDeque;
+use wire::ParticipantId;
 use wire::attachment::KeepPhases;
 use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
-use wire::extra::SetMaxOrderAge;
+use wire::customers::CustomerTerms;
+use wire::extra::{SetCustomerTerms, SetMaxOrderAge};
 use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
 /// The first rules version that records session CompIDs in the log.
@@ -63,10 +65,22 @@ impl Agenda for ExchangeAgenda {
 
         let limits = self.configuration.founding_limits();
         let limits = if self.rules >= CommandKind::RaiseLimit.since() { &limits[..] } else { &[] };
+        if log.founded == usize::MAX {
+            return Vec::new();
+        }
         let entries =
-            self.configuration.founding().into_iter().skip(log.founded.saturating_sub(limits.len()));
-        let limits = limits.iter().skip(log.founded).map(OwnCommand::of);
-        limits.chain(entries.map(|founding| self.definition(time, founding))).collect()
+            self.configuration.founding().into_iter().map(|founding| self.definition(time, founding));
+        let self_trade =
+            self.configuration.extensions.customer_self_trade.filter(|_| self.rules.isolates_customers());
+        let customers = self_trade.map(|self_trade| {
+            let terms = CustomerTerms { self_trade, ..CustomerTerms::UNSET };
+            OwnCommand::of_extra(&SetCustomerTerms {
+                participant: ParticipantId(0),
+                terms,
+                act: OperatorAction::default(),
+            })
+        });
+        limits.iter().map(OwnCommand::of).chain(entries).chain(customers).skip(log.founded).collect()
     }
 
     fn barrier(&self) -> Nanos {

@@ -296,7 +296,7 @@ impl Books {
         if header.copied().is_some() || event.compact_transfers().is_some() {
             return Ok(Touched::Nothing);
         }
-        let data = event.data().map_err(Fault::Body)?;
+        let Some(data) = event.data().map_err(Fault::Body)?.normalized() else { return Ok(Touched::Nothing) };
         match data {
             EventData::Accepted(body) => {
                 let view = checks::accepted(header, body)?;
@@ -319,7 +319,10 @@ impl Books {
             EventData::Filled(body) => self.filled(header, &data, body),
             EventData::Cancelled(body) => self.cancelled(header, body),
             EventData::Replaced(body) => self.replaced(header, body),
-            EventData::Triggered(body) => self.triggered(header, body),
+            EventData::Triggered(body) => match checks::as_replace(event, body) {
+                Some(replace) => self.replaced(header, &replace),
+                None => self.triggered(header, body),
+            },
             EventData::Restated(body) => self.restated(event, body),
             EventData::TradeBusted(TradeBusted { trade, .. })
             | EventData::TradeCorrected(TradeCorrected { trade, .. }) => {
@@ -497,9 +500,6 @@ impl Books {
     fn replaced(&mut self, header: &EventHeader, body: &Replaced) -> Result<Touched, Fault> {
         let (slot, before) = self.order_before(header, &body.order)?;
         let after = checks::replaced(&before, body)?;
-        if body.precedes_trigger() {
-            return Ok(Touched::Nothing);
-        }
         let (had, has) = (before.terms, after.terms);
         let instrument = self.instruments.known(has.instrument)?;
         let BookOrder { limit, queue, .. } = *self.store.order(slot);

@@ -9,8 +9,9 @@ use wire::event::{
     Triggered,
 };
 use wire::extension::OrderState;
+use wire::stops::StopLoss;
 use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Notional, OrderId, Outbound, Price, Qty, ReportSeq, SessionId};
+use wire::{Event, Notional, OrderId, Outbound, Price, Qty, ReportSeq, SessionId};
 
 /// Returns `reported` if it equals `expected`, or else a fault that names the first differing field.
 fn check_equal(expected: &OrderView, reported: &OrderView) -> Result<OrderView, Fault> {
@@ -103,9 +104,7 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     if kept(&was) != kept(&is) {
         return Err(differs(Part::Terms));
     }
-    // Followers skip the event that precedes a trigger, so the order still has its own ClOrdID then.
-    let former_id = if body.is_trigger() { body.order.cl_ord_id } else { body.orig_cl_ord_id };
-    if former_id != { before.cl_ord_id } {
+    if { body.orig_cl_ord_id } != { before.cl_ord_id } {
         return Err(differs(Part::Name));
     }
     let mut expected = *before;
@@ -160,6 +159,13 @@ pub(crate) fn restated(before: &OrderView, body: &Restated) -> Result<OrderView,
     // This cannot underflow, because the total quantity is never below the open quantity.
     expected.terms.qty.0 -= was - is;
     check_equal(&expected, &body.order)
+}
+
+/// The trigger of a stop-loss gives a limit order a new price, as a replace that keeps the ClOrdID would. Returns that
+/// replace, or `None` for the trigger of a stop order.
+pub(crate) fn as_replace(event: &Event<'_>, &Triggered { order }: &Triggered) -> Option<Replaced> {
+    event.attachments().value::<StopLoss>()?;
+    Some(Replaced { order, orig_cl_ord_id: order.cl_ord_id, reserved: [0; 4] })
 }
 
 /// Validates a stop trigger, which must leave the order's fields unchanged.

@@ -152,7 +152,7 @@ impl OrderManager {
         if header.copied().is_some() || event.compact_transfers().is_some() {
             return Ok(Outcome::Nothing);
         }
-        let data = event.data().map_err(Fault::Body)?;
+        let Some(data) = event.data().map_err(Fault::Body)?.normalized() else { return Ok(Outcome::Nothing) };
         if let EventData::Filled(body) = data {
             return self.filled(header, &data, body);
         }
@@ -177,8 +177,11 @@ impl OrderManager {
                 self.orders.end(after.order);
                 Ok(Outcome::Done { session, before, after, reason: body.reason })
             }
-            EventData::Replaced(body) => self.replaced(header, body),
+            EventData::Replaced(body) => self.replaced(header, body, false),
             EventData::Triggered(body) => {
+                if let Some(replace) = checks::as_replace(event, body) {
+                    return self.replaced(header, &replace, true);
+                }
                 let order = self.order_before(header, &body.order)?;
                 if order.triggered || !rulebook::is_stop(&{ order.view.terms }) {
                     return Err(Fault::NoStop(order.view.order));
@@ -246,17 +249,19 @@ impl OrderManager {
         Ok(Outcome::Filled { session, before, after, trade: body.trade, contra: body.contra, price, qty })
     }
 
-    fn replaced(&mut self, header: &EventHeader, body: &Replaced) -> Result<Outcome, Fault> {
+    fn replaced(
+        &mut self,
+        header: &EventHeader,
+        body: &Replaced,
+        is_trigger: bool,
+    ) -> Result<Outcome, Fault> {
         let session = header.session;
         let before = self.order_before(header, &body.order)?.view;
         let after = checks::replaced(&before, body)?;
-        if body.precedes_trigger() {
-            return Ok(Outcome::Nothing);
-        }
-        if !body.is_trigger() {
+        if !is_trigger {
             self.orders.check_cl_ord_id(session, after.cl_ord_id)?;
         }
-        self.orders.update(&after, |order| order.triggered |= body.is_trigger());
+        self.orders.update(&after, |order| order.triggered |= is_trigger);
         if { after.leaves }.0 == 0 {
             self.orders.end(after.order);
         }

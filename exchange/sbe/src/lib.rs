@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `session`, `orders`, `details`, `stops`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
+//! | `session`, `orders`, `attributes`, `details`, `stops`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
 //! | `record`, `member` | generate a struct, its codec and its schema entry from a field table |
 //! | `framing` | splits a byte stream into messages |
 //! | `connection` | state that both ends need: buffers, message numbers, heartbeat times |
@@ -24,6 +24,7 @@
 #![forbid(unsafe_code)]
 
 pub mod accounts;
+pub mod attributes;
 mod connection;
 pub mod details;
 mod framing;
@@ -62,6 +63,8 @@ record::families! {
         details::DetailedReplace,
         stops::ConditionalOrder,
         stops::ConditionalReplace,
+        attributes::AttributedOrder,
+        attributes::AttributedReplace,
         quotes::MassQuote,
         quotes::QuoteProtection,
         markets::MarketsRequest,

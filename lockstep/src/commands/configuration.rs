@@ -8,6 +8,7 @@ use node::{Clock, Configuration};
 use std::io::Write;
 use std::path::PathBuf;
 use wire::Outbound;
+use wire::terms::InstrumentTerms;
 
 /// Prints the configuration's security gaps, and how it differs from the log.
 ///
@@ -21,6 +22,22 @@ pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
             out,
             "warning: without [calendar] the trading day ends only by `lockstep end-day`, so day orders and limits on the day's volume \
              last until then. For an exchange that never closes, add: [calendar] zone = \"UTC\""
+        )?;
+    }
+    let controls = &configuration.extensions.price_controls;
+    let lacks_corridor =
+        |terms: &&InstrumentTerms| !controls.get(&{ terms.instrument }).is_some_and(|it| it.interrupts());
+    let mut unguarded = configuration.instruments.iter().filter(lacks_corridor);
+    if let Some(first) = unguarded.next() {
+        let others = match unguarded.count() {
+            0 => "has".to_owned(),
+            count => format!("and {count} more instruments have"),
+        };
+        writeln!(
+            out,
+            "warning: {} {others} no corridor, so one small trade between two accomplices at any price can trigger the stops of \
+             others. Add: dynamic_corridor = \"5%\"",
+            first.symbol
         )?;
     }
     let (log, upto) = definitions(configuration)?;

@@ -19,7 +19,7 @@ use rustc_hash::FxBuildHasher;
 use wire::command::AdoptedHistory;
 use wire::event::{Accepted, Cancelled, Liquidity, PhaseChanged, Replaced, Restated, TradeSide, Triggered};
 use wire::market::MarketTerms;
-use wire::terms::{Phase, Side, Terms};
+use wire::terms::{OrderType, Phase, Side, Terms};
 use wire::{Event, EventData, InstrumentId, Nanos, OrderId, Price, Qty, TradeId};
 
 mod display;
@@ -181,13 +181,12 @@ impl Feed {
 
     fn translate(&mut self, data: &EventData<'_>, change: &Change, old_terms: Option<Terms>) {
         let in_book = matches!(change.touched, Touched::Levels { is: Some(_), .. });
+        let Some(data) = data.normalized() else { return };
         match data {
-            EventData::Accepted(Accepted { order }) | EventData::Triggered(Triggered { order })
-                if in_book =>
+            // A limit order triggers through its stop-loss, which moves it to another price.
+            EventData::Replaced(Replaced { order, .. }) | EventData::Triggered(Triggered { order })
+                if matches!(data, EventData::Replaced(_)) || order.terms.order_type == OrderType::Limit =>
             {
-                self.display_later(order.order, order.terms.instrument, ReferenceKind::OrderId);
-            }
-            EventData::Replaced(replaced @ Replaced { order, .. }) if !replaced.precedes_trigger() => {
                 let (id, new_terms) = (order.order, order.terms);
                 if old_terms.is_some_and(|old_terms| keeps_priority(OrderQueue::Book, &old_terms, &new_terms))
                 {
@@ -195,6 +194,11 @@ impl Feed {
                 } else {
                     self.replace(id, new_terms.instrument, in_book);
                 }
+            }
+            EventData::Accepted(Accepted { order }) | EventData::Triggered(Triggered { order })
+                if in_book =>
+            {
+                self.display_later(order.order, order.terms.instrument, ReferenceKind::OrderId);
             }
             EventData::Filled(fill) => {
                 match fill.liquidity {

@@ -6,7 +6,9 @@ use crate::days::TradingDay;
 use crate::long_ids::Strings;
 use crate::parts::{FileRows, Folder, GrowingFile, PartWriter, StoreProgress, Table};
 use crate::record_builder::{Entry, RecordBuilder};
-use crate::records::{EndReason, HouseAccount, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer};
+use crate::records::{
+    AttributedOrder, EndReason, HouseAccount, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer,
+};
 use crate::reporter::Reporter;
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_map};
 use wire::OrderId;
@@ -23,8 +25,11 @@ persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3 });
 /// The tag for `transfers` rows that include details. Earlier releases wrote rows without them, tagged
 /// [`Table::Transfers`].
 const DETAILED_TRANSFERS: u8 = 4;
+/// The tag of orders with their attributes.
+const ATTRIBUTED_ORDERS: u8 = 5;
 
 persist!(Entry { entered, fees });
+persist!(AttributedOrder { order, attributes });
 persist!(Folder { table, day, symbol });
 persist!(TradingDay { date, begin, end });
 persist!(StoreProgress { day, from, upto });
@@ -85,8 +90,13 @@ impl Persist for FileRows {
                 Table::Trades.save(to);
                 rows.save(to);
             }
-            Self::Orders(rows) => {
+            // Release 0.5.0 can read the checkpoint unless an order has attributes.
+            Self::Orders(rows) if rows.iter().all(|row| row.attributes.is_empty()) => {
                 Table::Orders.save(to);
+                rows.iter().map(|row| row.order).collect::<Vec<_>>().save(to);
+            }
+            Self::Orders(rows) => {
+                ATTRIBUTED_ORDERS.save(to);
                 rows.save(to);
             }
             Self::Transfers(rows) => {
@@ -100,10 +110,17 @@ impl Persist for FileRows {
         let tag = from.take(1)?;
         if tag == [DETAILED_TRANSFERS] {
             return from.read().map(Self::Transfers);
+        } else if tag == [ATTRIBUTED_ORDERS] {
+            return from.read().map(Self::Orders);
         }
         match Reader::new(tag).read::<Table>()? {
             Table::Trades => from.read().map(Self::Trades),
-            Table::Orders => from.read().map(Self::Orders),
+            Table::Orders => {
+                let rows = from.read::<Vec<_>>()?.into_iter();
+                Ok(Self::Orders(
+                    rows.map(|order| AttributedOrder { order, attributes: Vec::new() }).collect(),
+                ))
+            }
             Table::Transfers => {
                 let rows = from.read::<Vec<Movement>>()?.into_iter();
                 Ok(Self::Transfers(rows.map(|movement| Transfer { movement, details: None }).collect()))

@@ -59,7 +59,9 @@ impl LongIds {
 fn keys(record: Record<'_>) -> [Option<ClOrdId>; 3] {
     match record {
         Record::Trade(row) => [Some(row.buyer.client_order), Some(row.seller.client_order), None],
-        Record::Order(row) => [Some(row.client_order), row.first_client_order, row.request],
+        Record::Order(crate::records::AttributedOrder { order: row, .. }) => {
+            [Some(row.client_order), row.first_client_order, row.request]
+        }
         Record::Transfer(row) => {
             let details = row.details.as_deref();
             [

@@ -16,7 +16,7 @@
 use crate::days::{TradingDay, TradingDays};
 use crate::file::{self, EventRange};
 use crate::long_ids::{LongIds, Strings};
-use crate::records::{Order, Record, Trade, Transfer};
+use crate::records::{AttributedOrder, Record, Trade, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
 use follower::EventPosition;
@@ -171,7 +171,7 @@ pub enum Task {
 #[derive(Clone, Debug)]
 pub(crate) enum FileRows {
     Trades(Vec<Trade>),
-    Orders(Vec<Order>),
+    Orders(Vec<AttributedOrder>),
     Transfers(Vec<Transfer>),
 }
 
@@ -187,7 +187,7 @@ impl FileRows {
     fn push(&mut self, record: Record<'_>) {
         match (self, record) {
             (Self::Trades(rows), Record::Trade(row)) => rows.push(*row),
-            (Self::Orders(rows), Record::Order(row)) => rows.push(*row),
+            (Self::Orders(rows), Record::Order(row)) => rows.push(row.clone()),
             (Self::Transfers(rows), Record::Transfer(row)) => rows.push(row.clone()),
             _ => unreachable!("a file has the records of its table"),
         }
@@ -347,7 +347,7 @@ impl PartWriter {
     pub fn add(&mut self, record: Record<'_>) {
         let (table, symbol) = match record {
             Record::Trade(row) => (Table::Trades, Some(row.symbol)),
-            Record::Order(row) => (Table::Orders, row.symbol),
+            Record::Order(row) => (Table::Orders, row.order.symbol),
             Record::Transfer(_) => (Table::Transfers, None),
         };
         let Some(day) = self.day.filter(|_| self.place.outbound >= self.from) else { return };

@@ -3,7 +3,8 @@
 
 use crate::cells::Amount;
 use crate::records::{
-    EndReason, LogReference, Movement, Order, OrderOutcome, Party, Record, Trade, TradeAction, Transfer,
+    AttributedOrder, EndReason, LogReference, Movement, Order, OrderOutcome, Party, Record, Trade,
+    TradeAction, Transfer,
 };
 use hashbrown::HashMap;
 use orders::{
@@ -11,6 +12,7 @@ use orders::{
 };
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
+use wire::attributes::{Attribute, OrderAttributes};
 use wire::event::{EventHeader, OrderStatus, OrderView, Rejected, TradeSide};
 use wire::stops::{StopLoss, TrailedStop};
 use wire::terms::{Checks, EngineLimit, OperatorAction, PostOnly, Side, Transfer as Way, TransferMode};
@@ -327,7 +329,17 @@ impl RecordBuilder {
             fees: entry.fees,
             ..self.entered_order(header, *session, &with_last_stop_price(view, event))
         };
-        out(Record::Order(&row));
+        out(Record::Order(&self.with_attributes(row, event)));
+    }
+
+    /// Adds the attributes that an event about the order has attached.
+    fn with_attributes(&self, order: Order, event: &Event<'_>) -> AttributedOrder {
+        let cell =
+            |(attribute, value): (&Attribute, i64)| (attribute.id, value, self.decimals(order.instrument));
+        AttributedOrder {
+            order,
+            attributes: OrderAttributes::of(event.attachments()).iter().map(cell).collect(),
+        }
     }
 
     /// Builds an order record with the defaults of a rejected order. For an accepted order, the caller
@@ -387,7 +399,10 @@ impl RecordBuilder {
         match event.data() {
             Ok(EventData::Rejected(Rejected { order, reason, .. })) => {
                 let reason = Some(EndReason::Refused(*reason));
-                out(Record::Order(&Order { reason, ..self.entered_order(header, header.session, order) }));
+                out(Record::Order(&self.with_attributes(
+                    Order { reason, ..self.entered_order(header, header.session, order) },
+                    event,
+                )));
             }
             Ok(EventData::LimitRaised(body)) if body.limit == EngineLimit::Trades => {
                 self.capacity = self.capacity.max(body.value as usize);

@@ -5,6 +5,7 @@ use crate::cells::{Amount, Metadata};
 use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
 use orders::TransferDetails;
 use std::slice::IterMut;
+use wire::attributes::{self, ValueType};
 use wire::event::{CancelReason, Liquidity, RejectReason};
 use wire::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
 use wire::{
@@ -426,13 +427,57 @@ impl Row for Transfer {
     }
 }
 
+/// A row of `orders`, followed by a column for each [optional attribute](wire::attributes).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AttributedOrder {
+    /// The columns that every order has.
+    pub order: Order,
+    /// The id and value of each attribute that the order had at its end, with the decimals of the instrument's prices.
+    pub attributes: Vec<(u16, i64, u8)>,
+}
+
+impl Row for AttributedOrder {
+    fn schema(name: &str, to: &mut Vec<ColumnSchema>) {
+        Order::schema(name, to);
+        for attribute in attributes::ALL {
+            let words = attribute.name.chars().flat_map(|letter| {
+                letter.is_ascii_uppercase().then_some('_').into_iter().chain([letter.to_ascii_lowercase()])
+            });
+            let kind = match attribute.value_type {
+                ValueType::Price => ColumnType::Amount,
+                ValueType::Count(_) => ColumnType::Number,
+                ValueType::Flag => ColumnType::Flag,
+            };
+            to.push(ColumnSchema { name: words.collect(), kind, optional: true });
+        }
+    }
+
+    fn append_to_columns(&self, to: &mut IterMut<'_, Column>) {
+        self.order.append_to_columns(to);
+        for attribute in attributes::ALL {
+            let found = self.attributes.iter().find(|(id, ..)| *id == attribute.id);
+            match attribute.value_type {
+                ValueType::Price => {
+                    found
+                        .map(|&(_, units, decimals)| Amount::price(wire::Price(units), decimals))
+                        .append_to_columns(to);
+                }
+                ValueType::Count(_) => {
+                    found.and_then(|(_, count, _)| u32::try_from(*count).ok()).append_to_columns(to);
+                }
+                ValueType::Flag => found.map(|(_, flag, _)| *flag != 0).append_to_columns(to),
+            }
+        }
+    }
+}
+
 /// A row for one of the tables that are built incrementally from events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Record<'a> {
     /// For `trades`.
     Trade(&'a Trade),
     /// For `orders`.
-    Order(&'a Order),
+    Order(&'a AttributedOrder),
     /// For `transfers`.
     Transfer(&'a Transfer),
 }

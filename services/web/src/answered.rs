@@ -7,6 +7,7 @@
 
 use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
+use crate::order_attributes::AttributedTerms;
 use crate::pending::{AveragePrice, OrderReport};
 use crate::state::{ExchangeState, entered_as};
 use std::collections::{BTreeMap, VecDeque};
@@ -14,7 +15,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use wire::terms::Terms;
 use wire::{ClOrdId, Nanos, OrderId, Outbound, Qty, SessionId};
 
 /// How long a request waits for expected events to reach the state.
@@ -34,7 +34,7 @@ pub(crate) struct KnownOrder {
     pub(crate) cl_ord_id: ClOrdId,
     /// The ClOrdID with which it was entered.
     pub(crate) entered_as: ClOrdId,
-    pub(crate) terms: Terms,
+    pub(crate) order: AttributedTerms,
     /// The price and quantity decimals of the order's instrument.
     pub(crate) decimals: Decimals,
     pub(crate) json: Order,
@@ -44,9 +44,9 @@ impl KnownOrder {
     /// Updates the order from the reports of a request.
     pub(crate) fn update(&mut self, report: &OrderReport) {
         if report.qty > Qty(0) {
-            self.terms.qty = report.qty;
+            self.order.terms.qty = report.qty;
         }
-        self.json.quantity = self.decimals.qty_text(self.terms.qty);
+        self.json.quantity = self.decimals.qty_text(self.order.terms.qty);
         self.json.filled_quantity = self.decimals.qty_text(report.filled);
         self.json.remaining_quantity = self.decimals.qty_text(report.open);
         self.json.average_price = (report.filled > Qty(0)).then(|| match &report.average {
@@ -124,13 +124,13 @@ impl AnsweredOrders {
         }
         drop(orders);
         let order = state.order_of(session, id)?;
-        let (cl_ord_id, terms) = (order.view.cl_ord_id, state.conditions.terms_of(&order.view));
-        let (_, decimals) = names(state, terms.instrument);
+        let (cl_ord_id, terms) = (order.view.cl_ord_id, state.attributes.terms_of(&order.view));
+        let (_, decimals) = names(state, terms.terms.instrument);
         Some(KnownOrder {
             owner: order.session,
             cl_ord_id,
             entered_as: entered_as(order),
-            terms,
+            order: terms,
             decimals,
             json: Order::of(order, state),
         })

@@ -197,7 +197,7 @@ impl ExchangeState {
         self.wallet.repaired.save(to);
         self.day_began.save(to);
         self.last_restore.0.save(to);
-        self.conditions.save(to);
+        self.attributes.save(to);
         self.ledger.deposited_shares.save(to);
         self.ledger.turnover.save(to);
     }
@@ -341,7 +341,7 @@ impl ExchangeState {
                 *self.ledger.deposited_shares.entry(*instrument).or_default() += position;
             }
         } else {
-            (self.conditions, self.ledger.deposited_shares, self.ledger.turnover) = from.read()?;
+            (self.attributes, self.ledger.deposited_shares, self.ledger.turnover) = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =

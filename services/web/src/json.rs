@@ -3,15 +3,16 @@
 //! floats. Times are milliseconds since the Unix epoch.
 
 use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
+use crate::order_attributes::AttributedTerms;
 use crate::state::{ExchangeState, entered_as, unplaced_order};
-use crate::stop_conditions::Condition;
 use fix::decimal;
 use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
 use utoipa::ToSchema;
+use wire::attributes::{OrderAttributes, ValueType};
 use wire::event::{Liquidity, OrderStatus, OrderView};
-use wire::terms::{self, InstrumentTerms, PostOnly, Terms};
+use wire::terms::{self, InstrumentTerms, PostOnly};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
 
 pub(crate) use fix::amount::format as amount;
@@ -249,23 +250,19 @@ pub(crate) struct Order {
     /// The trigger price of a stop order. For a trailing stop, it is the current one.
     #[schema(format = "decimal")]
     pub(crate) stop_price: Option<String>,
-    /// The price at which the stop-loss of a limit order triggers. Absent for other orders.
+    /// The optional attributes that the order has. `api::attributes` adds them to the schema.
+    #[serde(flatten)]
+    #[schema(ignore)]
+    pub(crate) attributes: Attributes,
+    /// Only in the answer about this single order: the market order that has taken the rest to an auction, after the
+    /// stop-loss has triggered. The fills and the status are then those of both orders together.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(format = "decimal")]
-    pub(crate) stop_loss_price: Option<String>,
-    /// The order's limit once its stop-loss has triggered. Absent if it then executes at the market.
+    #[schema(pattern = "^[0-9]+$")]
+    pub(crate) successor_id: Option<String>,
+    /// The order whose stop-loss this market order continues in an auction. Absent for other orders.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(format = "decimal")]
-    pub(crate) stop_loss_limit: Option<String>,
-    /// Whether the stop-loss has triggered. `price` is then the limit at which the order executes.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) stop_loss_triggered: Option<bool>,
-    /// The distance of a trailing stop in ticks.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) trailing_ticks: Option<u32>,
-    /// The distance of a trailing stop in basis points.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) trailing_basis_points: Option<u32>,
+    #[schema(pattern = "^[0-9]+$")]
+    pub(crate) predecessor_id: Option<String>,
     /// Whether the order is post-only: rejected if it would match on entry.
     pub(crate) post_only: bool,
     /// The self-trade prevention mode.
@@ -291,6 +288,26 @@ pub(crate) struct Order {
     pub(crate) account: Option<String>,
 }
 
+/// An order's attributes, which serialize as one field each.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Attributes {
+    pub(crate) values: OrderAttributes,
+    decimals: u8,
+}
+
+impl Serialize for Attributes {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.values.iter().map(|(attribute, value)| {
+            let value: serde_json::Value = match attribute.value_type {
+                ValueType::Price => amount(i128::from(value), self.decimals).into(),
+                ValueType::Count(_) => value.into(),
+                ValueType::Flag => (value != 0).into(),
+            };
+            (attribute.name, value)
+        }))
+    }
+}
+
 /// A copy of an open order. It lets the caller release the state lock and convert the order to JSON later.
 pub(crate) struct OrderCopy(OrderView, ClOrdId, Nanos);
 
@@ -300,18 +317,28 @@ impl OrderCopy {
     }
 
     pub(crate) fn show(&self, state: &ExchangeState) -> Order {
-        Order::new(&state.conditions.view_of(self.0), self.1, self.2, state)
+        Order::new(&self.0, state.attributes.terms_of(&self.0), self.1, self.2, state)
     }
 }
 
 impl Order {
     pub(crate) fn of(known: &TrackedOrder, state: &ExchangeState) -> Self {
-        Self::new(&state.conditions.view_of(known.view), entered_as(known), known.since, state)
+        Self::new(&known.view, state.attributes.terms_of(&known.view), entered_as(known), known.since, state)
     }
 
     /// Converts a finished order from the history, applying any later bust or correction.
     pub(crate) fn of_finished(finished: &FinishedOrder, state: &ExchangeState) -> Self {
-        Self::new(&state.amendments.order(finished.view), finished.entered_as, finished.since, state)
+        Self::of_record(&state.amendments.order(finished.view), finished.entered_as, finished.since, state)
+    }
+
+    /// Converts an order as a history record holds it.
+    pub(crate) fn of_record(
+        view: &OrderView,
+        entered_as: ClOrdId,
+        since: Nanos,
+        state: &ExchangeState,
+    ) -> Self {
+        Self::new(view, AttributedTerms::of_stored(view.terms), entered_as, since, state)
     }
 
     pub(crate) fn lacks_cancel_reason(&self) -> bool {
@@ -320,36 +347,39 @@ impl Order {
 
     /// An order that is about to be entered.
     pub(crate) fn requested(
-        terms: Terms,
+        order: AttributedTerms,
         entered_as: ClOrdId,
         account: AccountId,
         state: &ExchangeState,
     ) -> Self {
-        Self::new(&OrderView { account, ..unplaced_order(terms, entered_as) }, entered_as, Nanos(0), state)
+        Self::new(
+            &OrderView { account, ..unplaced_order(order.terms, entered_as) },
+            order,
+            entered_as,
+            Nanos(0),
+            state,
+        )
     }
 
-    /// Sets the prices and the condition from [folded](crate::stop_conditions) terms.
-    pub(crate) fn set_prices(&mut self, folded: Terms, decimals: Decimals) {
+    /// Sets the prices and the attributes.
+    pub(crate) fn set_prices(
+        &mut self,
+        AttributedTerms { terms, attributes }: AttributedTerms,
+        decimals: Decimals,
+    ) {
         let price = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
-        let (terms, condition) = Condition::unfold(folded);
         (self.price, self.stop_price) = (price(terms.price), price(terms.stop_price));
-        match condition {
-            Some(Condition::StopLoss(stop_loss)) => {
-                (self.stop_loss_price, self.stop_loss_limit) =
-                    (price(stop_loss.stop_price), price(stop_loss.limit));
-                self.stop_loss_triggered = Some(stop_loss.is_triggered != 0);
-            }
-            Some(Condition::Trail(trail)) => {
-                [self.trailing_ticks, self.trailing_basis_points] =
-                    [trail.ticks, trail.basis_points].map(|distance| (distance > 0).then_some(distance));
-            }
-            None => {}
-        }
+        self.attributes = Attributes { values: attributes, decimals: decimals.price };
     }
 
-    /// Converts an order whose terms are [folded](crate::stop_conditions).
-    pub(crate) fn new(view: &OrderView, entered_as: ClOrdId, since: Nanos, state: &ExchangeState) -> Self {
-        let terms = view.terms;
+    fn new(
+        view: &OrderView,
+        attributed: AttributedTerms,
+        entered_as: ClOrdId,
+        since: Nanos,
+        state: &ExchangeState,
+    ) -> Self {
+        let terms = attributed.terms;
         let (symbol, decimals) = names(state, terms.instrument);
         let average = ({ view.cum } > Qty(0)).then(|| average_price(view.notional, view.cum, decimals.price));
         let mut order = Self {
@@ -363,11 +393,9 @@ impl Order {
             expire_time: ({ terms.expire } != Nanos(0)).then(|| millis(terms.expire)),
             price: None,
             stop_price: None,
-            stop_loss_price: None,
-            stop_loss_limit: None,
-            stop_loss_triggered: None,
-            trailing_ticks: None,
-            trailing_basis_points: None,
+            attributes: Attributes::default(),
+            successor_id: None,
+            predecessor_id: view.predecessor().map(|order| order.to_string()),
             post_only: terms.post_only == PostOnly::Yes,
             self_trade_prevention: terms.self_trade.into(),
             quantity: decimals.qty_text(terms.qty),
@@ -378,7 +406,7 @@ impl Order {
             cancel_reason: crate::history::cancel_reason_of(view).map(Into::into),
             account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
         };
-        order.set_prices(terms, decimals);
+        order.set_prices(attributed, decimals);
         order
     }
 }

@@ -264,14 +264,14 @@ impl OutcomeTracker {
             return;
         }
         let session = header.session;
-        let Ok(data) = event.data() else { return };
+        let Ok(Some(data)) = event.data().map(EventData::normalized) else { return };
         let is_too_old = || event.attachments().value::<TooOld>().is_some();
         let (name, outcome) = match data {
             // Do not resolve the request yet: the order's immediate fills may follow.
             EventData::Accepted(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
-            EventData::Replaced(body) if !body.precedes_trigger() && !body.is_trigger() => {
+            EventData::Replaced(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
             EventData::Rejected(body) if is_too_old() => (body.order.cl_ord_id, RequestOutcome::TooOld),

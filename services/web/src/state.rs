@@ -9,13 +9,13 @@ use crate::corrections::{Amendments, Correction};
 use crate::directory::Directory;
 use crate::history::{
     FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, MovementKind, OrderUpdate, Owner,
-    with_cancel_reason,
+    StoredTerms, with_cancel_reason,
 };
 use crate::idempotency::{ExecutedRequests, HashedKeys};
 use crate::keyring::Keyring;
 use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
-use crate::stop_conditions::{Condition, StopConditions, folded_by};
+use crate::order_attributes::{AttributedTerms, TrackedAttributes};
 use crate::wallet::{FurtherEntry, Wallet};
 use follower::EventPosition;
 use market::{Change, Market, TradeStatus};
@@ -83,7 +83,7 @@ pub struct ExchangeState {
     pub(crate) updates_after: Outbound,
     pub(crate) calls: Calls,
     pub(crate) market_buys: MarketBuys,
-    pub(crate) conditions: StopConditions,
+    pub(crate) attributes: TrackedAttributes,
     /// Trades that were corrected or busted, of all days.
     pub(crate) corrections: BTreeMap<TradeId, Correction>,
     pub(crate) amendments: Amendments,
@@ -109,13 +109,13 @@ pub(crate) enum ExecutedRequest {
     /// A new order. `amount` is set if the order was sized by an amount of money instead of a quantity.
     Placed {
         order: OrderId,
-        terms: Terms,
+        terms: StoredTerms,
         amount: Option<Money>,
     },
     Changed {
         order: OrderId,
-        before: Terms,
-        after: Terms,
+        before: StoredTerms,
+        after: StoredTerms,
     },
     Cancelled {
         order: OrderId,
@@ -170,7 +170,7 @@ impl ExchangeState {
             updates_after: Outbound(0),
             calls: Calls::default(),
             market_buys: MarketBuys::default(),
-            conditions: StopConditions::default(),
+            attributes: TrackedAttributes::default(),
             corrections: BTreeMap::new(),
             amendments: Amendments::default(),
             sessions_with_orders: Some(BTreeSet::new()),
@@ -233,11 +233,11 @@ impl ExchangeState {
         }
         let outcome = self.orders.apply(event)?;
         let former_terms = match &outcome {
-            Outcome::Changed { before, .. } => Some(self.conditions.terms_of(before)),
+            Outcome::Changed { before, .. } => Some(self.attributes.terms_of(before)),
             _ => None,
         };
         if let Ok(data) = event.data() {
-            self.conditions.apply(event, &data, &outcome, &self.orders, self.rules);
+            self.attributes.apply(event, &data, &outcome, &self.orders, self.rules);
             self.market_buys.apply(&data, &outcome, &self.orders, self.market.books());
         }
         let history = &mut self.history;
@@ -277,7 +277,7 @@ impl ExchangeState {
                 ended: header.timestamp,
                 since: known.since,
                 entered_as: entered_as(known),
-                view: with_cancel_reason(self.conditions.view_of(known.view), outcome),
+                view: with_cancel_reason(self.attributes.record_of(known.view), outcome),
             };
             owners.into_iter().for_each(|owner| self.history.push(LogKey::Orders(owner), &finished));
         }
@@ -285,7 +285,13 @@ impl ExchangeState {
 
     /// Records an event's data for later queries: public trades and, for the API keys that this node serves,
     /// their requests, executions and balance changes. `former_terms` are those of a changed order.
-    fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome, former_terms: Option<Terms>) {
+    fn record(
+        &mut self,
+        event: &Event<'_>,
+        change: &Change,
+        outcome: &Outcome,
+        former_terms: Option<AttributedTerms>,
+    ) {
         let header = event.header();
         if let Some(trade) = change.trade.filter(|trade| trade.standing == TradeStatus::Done) {
             self.amendments.add_trade(&trade);
@@ -399,7 +405,7 @@ impl ExchangeState {
             at: header.timestamp,
             since: known.map_or(Nanos(0), |known| known.since),
             entered_as: known.map(entered_as).unwrap_or_default(),
-            view: with_cancel_reason(self.conditions.view_of(view), outcome),
+            view: with_cancel_reason(self.attributes.record_of(view), outcome),
             execution: execution.unwrap_or(NO_EXECUTION),
         };
         // Skip order updates for a participant without an API key, since it cannot have subscribers.
@@ -416,22 +422,36 @@ impl ExchangeState {
         trader: SessionId,
         event: &Event<'_>,
         data: &EventData<'_>,
-        former_terms: Option<Terms>,
+        former_terms: Option<AttributedTerms>,
     ) {
-        let (cl_ord_id, request) = match (data, former_terms) {
-            (EventData::Accepted(body), _) => {
+        let (cl_ord_id, request) = match (data.normalized(), former_terms) {
+            (Some(EventData::Accepted(body)), _) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
                 let amount = event.attachments().value().map(|Amount(amount)| amount);
-                (cl_ord_id, ExecutedRequest::Placed { order, terms: folded_by(event, terms), amount })
+                (
+                    cl_ord_id,
+                    ExecutedRequest::Placed {
+                        order,
+                        terms: AttributedTerms::of_event(event, terms).into(),
+                        amount,
+                    },
+                )
             }
-            (EventData::Replaced(body), Some(before)) if !body.is_trigger() => {
+            (Some(EventData::Replaced(body)), Some(before)) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
-                (cl_ord_id, ExecutedRequest::Changed { order, before, after: folded_by(event, terms) })
+                (
+                    cl_ord_id,
+                    ExecutedRequest::Changed {
+                        order,
+                        before: before.into(),
+                        after: AttributedTerms::of_event(event, terms).into(),
+                    },
+                )
             }
-            (EventData::Cancelled(body), _) if !{ body.request }.is_empty() => {
+            (Some(EventData::Cancelled(body)), _) if !{ body.request }.is_empty() => {
                 (body.request, ExecutedRequest::Cancelled { order: body.order.order })
             }
-            (EventData::MassCancelled(body), _) => {
+            (Some(EventData::MassCancelled(body)), _) => {
                 let only = event.attachments().value().map(|IdempotentCancel(instrument)| instrument);
                 (body.request, ExecutedRequest::CancelledAll { orders: body.count, only })
             }
@@ -618,8 +638,7 @@ impl ExchangeState {
         for (_, order) in self.by_account.range((account, *ALL.start())..=(account, *ALL.end())) {
             let Some((_, mut resting)) = self.market.books().order(*order) else { continue };
             resting.price = self.market_buys.0.get(order).copied().unwrap_or(resting.price);
-            if let Some(Condition::StopLoss(stop_loss)) =
-                Condition::of(&self.conditions.terms_of(&resting.view))
+            if let Some(stop_loss) = self.attributes.terms_of(&resting.view).attributes.stop_loss()
                 && stop_loss.is_triggered == 0
             {
                 resting.price = stop_loss.highest_price(resting.price);

@@ -60,6 +60,8 @@ pub enum AttachmentKind {
     Trail = 0x0E,
     /// [`TrailedStop`](crate::stops::TrailedStop).
     TrailedStop = 0x0F,
+    /// [`Continued`](crate::stops::Continued).
+    Continued = 0x10,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -380,6 +382,15 @@ impl AttachmentBuffer {
     pub fn set(&mut self, attachments: Attachments<'_>) {
         self.0.clear();
         self.0.extend_from_slice(attachments.0);
+    }
+
+    /// Removes the attachment of the given kind, if there is one.
+    pub fn remove(&mut self, kind: AttachmentKind) {
+        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
+        let at: usize = lower.map(|(_, value)| HEAD_LEN + value.len()).sum();
+        if let Some(len) = self.get().get(kind).map(<[u8]>::len) {
+            self.0.drain(at..at + HEAD_LEN + len);
+        }
     }
 
     /// Adds an attachment. Its kind must not already be present.

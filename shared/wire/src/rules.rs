@@ -263,4 +263,12 @@ behaviours! {
     keeps_unnamed_terms since 10;
     /// An order is validated before the orders of an unfinished mass cancel that it would meet are reported.
     validates_before_reporting since 10;
+    /// A stop-loss without a limit trades exactly as a plain stop does, and joins an auction as a market order.
+    executes_stop_losses_as_stops since 10;
+    /// The operators' kill switch, a delisting and the end of a day with open markets report their cancellations in
+    /// slices.
+    slices_all_cancels since 10;
+    /// An order on the fast path that interrupts trading reports the auction's unfunded market buys at once, as the
+    /// general path always has.
+    checks_calls_on_fast_path since 10;
 }

@@ -48,6 +48,8 @@ pub(crate) struct Orders {
     changes: HashSet<u64, FxBuildHasher>,
     /// The sequence numbers of new orders, which are also their order ids.
     new_orders: NumberSet,
+    /// The orders that the engine has made itself: quotes, and the successors of stop-losses.
+    engine_orders: HashSet<OrderId, FxBuildHasher>,
     /// The trading day, from 0.
     day: u32,
     fills: OrderQuantities,
@@ -97,6 +99,15 @@ impl Orders {
             self.order_of_today((asked.session, asked.cl_ord_id)).rejected += 1;
         }
         let (view, accepted) = match data {
+            EventData::Accepted(accepted)
+                if { accepted.order.order } == OrderId::of_quote(Outbound(number)) =>
+            {
+                self.engine_orders.insert(accepted.order.order);
+                return accepted
+                    .order
+                    .predecessor()
+                    .map_or((), |order| self.check_known(number, order, verdict));
+            }
             EventData::Accepted(accepted) => (accepted.order, true),
             EventData::Rejected(rejected) => (rejected.order, false),
             EventData::Filled(filled) => return self.check_known(number, filled.order.order, verdict),
@@ -165,7 +176,7 @@ impl Orders {
     }
 
     fn check_known(&self, number: u64, order: OrderId, verdict: &mut Verdict) {
-        if !self.new_orders.holds(order.0) {
+        if !self.holds_order(order) {
             verdict.add(Promise::EventsSound, || {
                 format!(
                     "event {number} is about order {order}, and the history has made no such order before"
@@ -186,7 +197,7 @@ impl Orders {
 
     /// Whether the history has this new order.
     pub(crate) fn holds_order(&self, order: OrderId) -> bool {
-        self.new_orders.holds(order.0)
+        self.new_orders.holds(order.0) || self.engine_orders.contains(&order)
     }
 
     /// After everything was read: checks that no order was accepted twice, and that all but one of its

@@ -165,14 +165,12 @@ impl ExpectedReport {
 
     /// The report according to the event's body only.
     fn of_body(data: &EventData<'_>, decimals: Decimals) -> Option<Self> {
-        let (mut order, exec_type): (OrderView, &'static [u8]) = match data {
+        let (mut order, exec_type): (OrderView, &'static [u8]) = match data.normalized()? {
             EventData::Accepted(accepted) => (accepted.order, b"0"),
             EventData::Rejected(rejected) => (rejected.order, b"8"),
             EventData::Filled(filled) => (filled.order, b"F"),
             EventData::Cancelled(cancelled) if is_expiry(cancelled.reason) => (cancelled.order, b"C"),
             EventData::Cancelled(cancelled) => (cancelled.order, b"4"),
-            EventData::Replaced(replaced) if replaced.precedes_trigger() => return None,
-            EventData::Replaced(replaced) if replaced.is_trigger() => (replaced.order, b"D"),
             EventData::Replaced(replaced) => (replaced.order, b"5"),
             EventData::Triggered(triggered) => (triggered.order, b"D"),
             EventData::Restated(restated) => (restated.order, b"D"),

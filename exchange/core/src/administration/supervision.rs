@@ -7,7 +7,7 @@ use crate::instruments::Instrument;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::OrderScope;
-use crate::orders::pending_cancels::CancelResult;
+use crate::orders::pending_cancels::{BegunCancel, CancelResult};
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{Order, checks};
 use wire::attachment::KeepPhases;
@@ -21,7 +21,7 @@ use wire::event::{
 };
 use wire::extension::IdCheck;
 use wire::{
-    AccountId, AnyCommand, AttachmentBuffer, ClOrdId, Command, CommandKind, Event, InstrumentId,
+    AccountId, AnyCommand, AttachmentBuffer, Attachments, ClOrdId, Command, CommandKind, Event, InstrumentId,
     ParticipantId, SessionId,
 };
 
@@ -115,9 +115,9 @@ impl Exchange {
 
     fn cancel_orders_of(&mut self, participant: ParticipantId, context: &mut CommandContext<'_>) {
         self.with_scope_of_participant(participant, |exchange, scope| {
-            exchange.cancel_all(scope, CancelReason::ParticipantStopped, context, |order| {
+            exchange.cancel_without_result(scope, CancelReason::ParticipantStopped, context, |order| {
                 order.participant == participant
-            })
+            });
         });
     }
 
@@ -158,16 +158,51 @@ impl Exchange {
         self.reset_call_times(now);
     }
 
-    /// Ends the trading day: ClOrdIDs and day volumes are cleared.
+    /// Ends the trading day. An exchange that never closes expires its day orders first, in slices if they are many.
+    /// Its trades stay, because the last of them were made only a moment ago.
     pub(crate) fn end_day(&mut self, command: &EndDay, context: &mut CommandContext<'_>) {
+        let is_ending = self.pending_cancels.has_day_end();
         self.report_all_slices(context);
+        if is_ending {
+            // The sender has repeated the command because the day had not ended yet. It must not end the next day too.
+            return;
+        }
         let keep_phases =
             context.attachments.value::<KeepPhases>().filter(|_| self.rules.ends_days_while_open());
-        if keep_phases.is_some() {
-            self.end_day_while_open(context);
-        } else if let Err(reason) = self.end_day_after_close(command.act, context) {
-            return reject_command(CommandKind::EndDay, reason, context);
+        let Some(keep_phases) = keep_phases else {
+            return match self.end_day_after_close(command.act, context) {
+                Ok(()) => self.begin_day(command.act, Attachments::NONE, context),
+                Err(reason) => reject_command(CommandKind::EndDay, reason, context),
+            };
+        };
+        let is_for_today = |order: &Order| {
+            order.terms().time_in_force == TimeInForce::Day || checks::is_immediate(order.terms())
+        };
+        let begun = if self.rules.slices_all_cancels() {
+            self.begin_cancel(OrderScope::All, CancelReason::Expired, context, is_for_today)
+        } else {
+            BegunCancel::done(self.cancel_all(OrderScope::All, CancelReason::Expired, context, is_for_today))
+        };
+        let attached = AttachmentBuffer::of(&keep_phases);
+        self.finish_cancel(begun, CancelResult::DayEnd(command.act), attached.get(), context);
+        if self.pending_cancels.has_day_end() && context.sender.gateway == wire::OPERATORS {
+            // The audit data go on the command's last event, which must not be a member's report.
+            self.announce_unchanged_limit(command.act, context);
         }
+    }
+
+    /// Centres the static corridors on the current reference prices.
+    pub(crate) fn centre_corridors(&mut self) {
+        self.instruments.iter_mut().for_each(|found| found.prices.static_reference = found.reference);
+    }
+
+    /// Clears the ClOrdIDs and the day volumes, and announces the end of the day with these attachments.
+    pub(crate) fn begin_day(
+        &mut self,
+        act: OperatorAction,
+        attached: Attachments<'_>,
+        context: &mut CommandContext<'_>,
+    ) {
         self.accounts.end_day();
         if self.rules.frees_holdings() {
             self.free_unused_holdings();
@@ -177,24 +212,12 @@ impl Exchange {
         if self.rules.forgets_old_ids() {
             self.begin_eviction(context.seq);
         }
-        context.events.announce(&DayEnded { act: command.act });
-        if let Some(keep_phases) = keep_phases {
-            context.events.add_to_last(&keep_phases);
-        }
+        context.events.announce(&DayEnded { act });
+        context.events.attach(attached);
         if self.rules.announces_trading_days() {
             self.day_began = context.timestamp;
             context.events.announce(&TradingDayBegan { since: context.timestamp });
         }
-    }
-
-    /// Expires the day orders of an exchange that never closes, and centres its static corridors on the
-    /// current reference prices. The trades stay, because the last of them were made only a moment ago.
-    fn end_day_while_open(&mut self, context: &mut CommandContext<'_>) {
-        let is_for_today = |order: &Order| {
-            order.terms().time_in_force == TimeInForce::Day || checks::is_immediate(order.terms())
-        };
-        self.cancel_all(OrderScope::All, CancelReason::Expired, context, is_for_today);
-        self.instruments.iter_mut().for_each(|found| found.prices.static_reference = found.reference);
     }
 
     /// Makes the day's trades final. Fails unless every instrument is closed or halted.
@@ -235,6 +258,11 @@ impl Exchange {
     }
 }
 
-fn mass_cancelled(scope: MassScope, subject: u32, count: u32, act: OperatorAction) -> MassCancelledFor {
+pub(crate) fn mass_cancelled(
+    scope: MassScope,
+    subject: u32,
+    count: u32,
+    act: OperatorAction,
+) -> MassCancelledFor {
     MassCancelledFor { scope, reserved: [0; 3], subject, count, reserved2: [0; 4], act }
 }

@@ -90,12 +90,7 @@ impl Exchange {
         if matches!(phase, Phase::Continuous | Phase::Closed) {
             self.report_pending_in(OrderScope::Instrument(id), context);
         }
-        self.check_market_buys(id, context);
-        let instrument = self.instruments.existing(id);
-        let before = std::mem::replace(&mut instrument.market.phase, phase);
-        instrument.terms.phase = phase;
-        instrument.prices.call = None;
-        context.events.announce(&PhaseChanged { instrument: id, phase, before, reserved: [0; 2], act });
+        let before = self.announce_phase(id, phase, act, context);
         match phase {
             Phase::Continuous => {
                 self.uncross(id, context);
@@ -122,6 +117,23 @@ impl Exchange {
             }
             Phase::PreOpen | Phase::OpeningAuction => {}
         }
+    }
+
+    /// Sets the phase without touching any order. Returns the previous phase.
+    pub(crate) fn announce_phase(
+        &mut self,
+        id: InstrumentId,
+        phase: Phase,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) -> Phase {
+        self.check_market_buys(id, context);
+        let instrument = self.instruments.existing(id);
+        let before = std::mem::replace(&mut instrument.market.phase, phase);
+        instrument.terms.phase = phase;
+        instrument.prices.call = None;
+        context.events.announce(&PhaseChanged { instrument: id, phase, before, reserved: [0; 2], act });
+        before
     }
 
     /// Moves the orders for the closing auction into the book, in the order of their queue.

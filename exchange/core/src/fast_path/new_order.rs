@@ -84,12 +84,13 @@ impl Exchange {
             self.orders.join(slot, ladder, level);
         } else {
             let market = self.instruments.existing(terms.instrument).market;
-            self.route_order(
-                &mut limit_order(command, id, participant, fees, holding, used),
-                &market,
-                Arrival::New,
-                &mut CommandContext::new(input, events),
-            );
+            let context = &mut CommandContext::new(input, events);
+            let order = &mut limit_order(command, id, participant, fees, holding, used);
+            self.route_order(order, &market, Arrival::New, context);
+            // The order may have interrupted trading, and triggered market buys that now wait for the auction.
+            if self.rules.checks_calls_on_fast_path() {
+                self.check_changed_calls(context);
+            }
         }
         Some(())
     }

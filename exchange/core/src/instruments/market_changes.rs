@@ -30,9 +30,14 @@ impl Exchange {
             Err(reason) => return reject_extra(ExtraCommandKind::SetMarket, reason, context),
         };
         if terms.is_delisted {
-            self.cancel_all(OrderScope::Instrument(id), CancelReason::Operator, context, |_| true);
+            self.cancel_without_result(OrderScope::Instrument(id), CancelReason::Operator, context, |_| true);
+            // Every order is cancelled or pending, so the close has nothing to match or to expire.
             if self.instruments.existing(id).market.phase != Phase::Closed {
-                self.change_phase(id, Phase::Closed, act, context);
+                if self.rules.slices_all_cancels() {
+                    self.announce_phase(id, Phase::Closed, act, context);
+                } else {
+                    self.change_phase(id, Phase::Closed, act, context);
+                }
             }
         }
         self.replace_terms(id, &mut terms);

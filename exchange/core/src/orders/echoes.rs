@@ -2,7 +2,7 @@
 //! trade holds references too, so that a bust can echo them after the orders have ended.
 
 use wire::attachment::Attachment;
-use wire::{AttachmentBuffer, Attachments, ClOrdId};
+use wire::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId};
 
 /// A handle to the stored attachments of one order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,6 +98,14 @@ impl Echoes {
         let id = self.keep(all.get());
         self.scratch = all;
         id
+    }
+
+    /// Stores a copy of the attachments `id` that lacks these kinds. The caller owns one reference.
+    pub(crate) fn without<const N: usize>(&mut self, id: EchoId, kinds: [AttachmentKind; N]) -> EchoId {
+        let mut rest = AttachmentBuffer::default();
+        rest.set(self.get(id));
+        kinds.into_iter().for_each(|kind| rest.remove(kind));
+        self.keep(rest.get())
     }
 
     /// Exchanges the caller's reference to the attachments `id` for one to a copy that has `value`, in place of

@@ -31,7 +31,7 @@ enum SelfTradeAction {
 
 /// Why an incoming order stopped matching.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SweepEnd {
+pub(crate) enum SweepEnd {
     /// The order is filled, or no liquidity remains that is within its limit and that it can pay for.
     Done,
     SelfTrade,
@@ -184,7 +184,7 @@ impl Exchange {
     /// Matches the taker against the opposite side while it has open quantity and the best price is within
     /// its limit. `BUYS` says whether the taker is a buy.
     #[inline(never)]
-    fn sweep<const BUYS: bool>(
+    pub(crate) fn sweep<const BUYS: bool>(
         &mut self,
         taker: &mut Order,
         market: &MatchingTerms,

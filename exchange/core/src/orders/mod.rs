@@ -20,6 +20,7 @@ pub(crate) mod recent_mass_cancels;
 pub(crate) mod status;
 pub(crate) mod stop_conditions;
 pub(crate) mod stop_index;
+pub(crate) mod stop_loss_market;
 pub(crate) mod trades;
 pub(crate) mod trailed_prices;
 
@@ -336,7 +337,7 @@ impl SessionOrders {
         if order.lost_cl_ord_id {
             self.by_number.insert(number_hash(order.id()), slot_number(slot));
         }
-        if order.id().is_quote() {
+        if order.is_quote() {
             self.quotes.insert(order.quote_key(), slot);
         }
     }
@@ -346,7 +347,7 @@ impl SessionOrders {
         if order.lost_cl_ord_id {
             self.by_number.remove(number_hash(order.id()), slot_number(slot));
         }
-        if order.id().is_quote() {
+        if order.is_quote() {
             self.quotes.remove(&order.quote_key());
         }
     }
@@ -424,7 +425,7 @@ impl SessionOrders {
             }
         }
         let counts = self.participants.iter().copied().enumerate().filter(|(_, count)| *count != 0);
-        let quotes = || orders.slots().filter(|(_, order)| order.id().is_quote());
+        let quotes = || orders.slots().filter(|(_, order)| order.is_quote());
         let has_quotes = quotes().all(|(slot, order)| self.quote(order.quote_key()) == Some(slot))
             && quotes().count() == self.quotes.len();
         counts.eq(participants) && self.by_number.len() == lost && has_quotes

@@ -52,15 +52,15 @@ impl From<RejectReason> for Rejection {
 pub(crate) struct Admission {
     pub(crate) market: MatchingTerms,
     /// The worst price at which the order may trade.
-    limit: Price,
-    funded_at: Price,
-    ladder: LadderKind,
-    participant: ParticipantId,
+    pub(crate) limit: Price,
+    pub(crate) funded_at: Price,
+    pub(crate) ladder: LadderKind,
+    pub(crate) participant: ParticipantId,
     /// The account's holding in the instrument, or `HoldingId::NONE` if it has none yet.
-    holding: HoldingId,
-    fees: Fees,
+    pub(crate) holding: HoldingId,
+    pub(crate) fees: Fees,
     /// The amount to reserve for the order.
-    money: i128,
+    pub(crate) money: i128,
 }
 
 /// Whether an incoming order is new, or was replaced and has lost its priority.

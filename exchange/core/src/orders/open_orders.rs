@@ -226,6 +226,11 @@ impl OrderRecord {
         checks::is_unpriced_type(self.order_type)
     }
 
+    /// The successor of a stop-loss has an id like a quote's, but no price.
+    pub(crate) fn is_quote(&self) -> bool {
+        self.id().is_quote() && !self.is_unpriced()
+    }
+
     pub(crate) fn quote_key(&self) -> QuoteKey {
         (self.session, self.instrument, self.side)
     }

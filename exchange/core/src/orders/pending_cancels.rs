@@ -15,7 +15,7 @@ use crate::orders::{Order, accepts, checks};
 use book::Slot;
 use std::collections::VecDeque;
 use wire::attachment::EndOfSlice;
-use wire::command::{Phase, Terms};
+use wire::command::{OperatorAction, Phase, Terms};
 use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
 use wire::{AttachmentBuffer, ClOrdId, Nanos, OrderId, ParticipantId, Seq, SessionId};
 
@@ -59,6 +59,8 @@ pub(crate) enum CancelResult {
         body: MassCancelled,
     },
     Operator(MassCancelledFor),
+    /// The day ends only after its orders have expired. Their ClOrdIDs would otherwise stay in use for another day.
+    DayEnd(OperatorAction),
 }
 
 /// A mass cancel whose orders are cancelled or marked, and which still needs its result.
@@ -108,6 +110,10 @@ impl PendingCancels {
         self.reasons.get_mut(slot.index())?.take()
     }
 
+    pub(crate) fn has_day_end(&self) -> bool {
+        self.queue.iter().any(|pending| matches!(pending.result, CancelResult::DayEnd(_)))
+    }
+
     /// Whether the result of this client's request is still to come.
     pub(crate) fn has_request(&self, owner: SessionId, request: ClOrdId) -> bool {
         self.queue.iter().any(|pending| {
@@ -155,6 +161,22 @@ impl Exchange {
         BegunCancel { count, pending: Some((selected.into(), reason)) }
     }
 
+    /// Cancels the matching orders for a command that has no result to wait for them.
+    pub(crate) fn cancel_without_result(
+        &mut self,
+        scope: OrderScope<'_>,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+        matches: impl Fn(&Order) -> bool,
+    ) {
+        if self.rules.slices_all_cancels() {
+            let begun = self.begin_cancel(scope, reason, context, matches);
+            self.finish_cancel(begun, CancelResult::None, wire::Attachments::NONE, context);
+        } else {
+            self.cancel_all(scope, reason, context, matches);
+        }
+    }
+
     /// Emits the result of a mass cancel, or queues it after its marked orders.
     pub(crate) fn finish_cancel(
         &mut self,
@@ -190,6 +212,10 @@ impl Exchange {
             CancelResult::Operator(body) => {
                 context.events.announce(&body);
                 context.events.attach(attached);
+            }
+            CancelResult::DayEnd(act) => {
+                self.centre_corridors();
+                self.begin_day(act, attached, context);
             }
         }
     }

@@ -276,7 +276,14 @@ impl Exchange {
         let stop = Terms { qty: order.leaves(), ..stop_loss.as_stop(order.terms()) };
         self.report_crossed(&stop, |_| order.participant, context);
         let is_at_market = checks::is_unpriced(&stop);
-        let price = if is_at_market { self.price_at_market(&order, &stop, market) } else { Some(stop.price) };
+        let is_continuous =
+            |exchange: &mut Self| exchange.instruments.existing(market.id).market.phase == Phase::Continuous;
+        let is_like_stop = is_at_market && self.rules.executes_stop_losses_as_stops();
+        let price = match is_at_market {
+            false => Some(stop.price),
+            true if is_like_stop && !is_continuous(self) => None,
+            true => self.price_at_market(&order, &stop, market),
+        };
 
         let (cl_ord_id, no_id, reserved) = (order.view.cl_ord_id, ClOrdId::default(), [0; 4]);
         let view = OrderView { cl_ord_id: no_id, ..order.view };
@@ -287,15 +294,16 @@ impl Exchange {
         );
         order.limit = price.unwrap_or(order.limit);
         (order.view.terms.price, order.view.terms.post_only) = (order.limit, PostOnly::No);
-        let limit = order.limit;
-        self.accounts.fund_at(&mut order, limit, market);
+        // A buy at the market may be unable to pay its last level in full, so it reserves nothing more.
+        let funded_at = if is_like_stop { order.limit.min(order.funded_at) } else { order.limit };
+        self.accounts.fund_at(&mut order, funded_at, market);
         order.echo = self.echoes.replace_value(order.echo, &StopLoss { is_triggered: 1, ..stop_loss });
         let triggered = Replaced { order: order.view, orig_cl_ord_id: no_id, reserved };
         self.report_change(context, order.addressee(), order.subject(), &triggered);
 
-        let is_continuous =
-            |exchange: &mut Self| exchange.instruments.existing(market.id).market.phase == Phase::Continuous;
-        if price.is_none() {
+        if is_like_stop {
+            self.execute_at_market(order, stop, price.is_some(), market, context);
+        } else if price.is_none() {
             self.cancel_incoming(&mut order, market, CancelReason::NoLiquidity, context);
         } else if is_continuous(self) {
             self.match_incoming(&mut order, market, Arrival::Replaced, context);
@@ -311,12 +319,14 @@ impl Exchange {
     }
 
     /// The limit with which an order executes at the market: the worst price level that it needs, as far as its
-    /// protection price allows and its account can pay. `None` if there is no such level.
+    /// protection price allows. Before rules version 10, its account must also be able to pay that price for all of
+    /// it. `None` if there is no such level.
     fn price_at_market(&self, order: &Order, stop: &Terms, market: &MatchingTerms) -> Option<Price> {
         let (side, protection) = (order.side(), checks::worst_price(self.instruments.get(market.id)?, stop));
         let can_pay = |price| {
             let funds = |price| required_funds(market, order.fees, price, order.leaves());
             side == Side::Sell
+                || self.rules.executes_stop_losses_as_stops()
                 || !market.is_funded()
                 || funds(price) - funds(order.funded_at) <= self.available(order.view.account, market).max(0)
         };

@@ -1,11 +1,13 @@
 //! Snapshot sections for the state of rules version 9, added in snapshot version 13.
 
 use super::{SnapshotError, read_section, write_section};
+use crate::administration::supervision::mass_cancelled;
 use crate::exchange::Exchange;
 use crate::orders::pending_cancels::{CancelResult, PendingCancel};
 use crate::orders::stop_index::trigger_rank;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
+use wire::command::MassScope;
 use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
 use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, Price, ReportSeq, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
@@ -51,6 +53,8 @@ impl Exchange {
                 (Some(ClientResultRecord { session, agent: agent.unwrap_or_default(), body }), None)
             }
             CancelResult::Operator(body) => (None, Some(body)),
+            // No operator's mass cancel has the reason `Expired`, which therefore identifies this record.
+            CancelResult::DayEnd(act) => (None, Some(mass_cancelled(MassScope::Everything, 0, 0, act))),
         };
         write_section(to, of_client.into_iter())?;
         write_section(to, of_operator.into_iter())?;
@@ -83,7 +87,8 @@ impl Exchange {
                 Some(())
             })?;
             read_section(from, SECTION, |body: MassCancelledFor| {
-                result = CancelResult::Operator(body);
+                let ends_day = reason == CancelReason::Expired;
+                result = if ends_day { CancelResult::DayEnd(body.act) } else { CancelResult::Operator(body) };
                 Some(())
             })?;
             read_section(from, SECTION, |byte: u8| {

@@ -33,6 +33,7 @@ mod rules_prices;
 mod rules_slices;
 mod rules_status;
 mod rules_stop_conditions;
+mod rules_stop_loss_market;
 mod rules_supervision;
 mod sessions;
 mod snapshot;

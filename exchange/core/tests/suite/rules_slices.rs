@@ -3,18 +3,19 @@
 use exchange::{Limits, StateMachine};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
-    ALICE, BOB, GATEWAY, INCARNATION, LIMITS, TestVenue, cancel, lines, mass_cancel, mass_cancel_for, order,
-    replace, venue_with_limits, with_terms,
+    ACME, ALICE, BOB, GATEWAY, HOUSE, INCARNATION, LIMITS, TestVenue, act, cancel, lines, mass_cancel,
+    mass_cancel_for, order, replace, venue_with_limits, with_terms,
 };
-use wire::command::{MassScope, Phase, PostOnly, Side, Tick};
-use wire::extra::NextSlice;
+use wire::attachment::KeepPhases;
+use wire::command::{EndDay, MassScope, Phase, PostOnly, Side, Tick, Trading};
+use wire::extra::{NextSlice, SetMarket};
+use wire::market::Delisted;
 use wire::{Nanos, Seq};
 
 /// A venue with slices of four orders, in which Alice has bid 100 - 5n with her order `a{n}`, for n up to 9. She has
 /// cancelled them all, and the first four are reported.
 fn cancelling() -> TestVenue {
-    let mut venue = venue_with_limits(Limits { resting_orders: 100, ..LIMITS }, |_| {});
-    (0..10).for_each(|n| _ = venue.send(&order(ALICE, &format!("a{n}"), Side::Buy, 10, 100 - 5 * n)));
+    let mut venue = with_ten_orders();
     assert_eq!(venue.run(&mass_cancel(ALICE, "all", MassScope::Session)), cancelled(0..4));
     venue
 }
@@ -100,4 +101,46 @@ fn a_snapshot_has_the_remaining_slices() {
         });
         assert_eq!((events.len(), &events), (expected, &again));
     }
+}
+
+/// A venue with slices of four orders, in which Alice has ten day orders.
+fn with_ten_orders() -> TestVenue {
+    let mut venue = venue_with_limits(Limits { resting_orders: 100, ..LIMITS }, |_| {});
+    (0..10).for_each(|n| _ = venue.send(&order(ALICE, &format!("a{n}"), Side::Buy, 10, 100 - 5 * n)));
+    venue
+}
+
+fn count(events: &[String], ending: &str) -> usize {
+    events.iter().filter(|event| event.ends_with(ending)).count()
+}
+
+#[test]
+fn the_kill_switch_stops_all_orders_at_once_and_reports_them_in_slices() {
+    let mut venue = with_ten_orders();
+    assert_eq!(count(&venue.kill_switch(HOUSE, Trading::Stopped), "ParticipantStopped"), 4);
+    assert_eq!(count(&after_timeout(&mut venue), "ParticipantStopped"), 4);
+    assert_eq!(count(&after_timeout(&mut venue), "ParticipantStopped"), 2);
+    venue.audit();
+}
+
+#[test]
+fn a_delisting_closes_the_market_at_once_and_reports_its_orders_in_slices() {
+    let mut venue = with_ten_orders();
+    let delist = OwnedCommand::extra(&SetMarket { instrument: ACME, act: act() }).with(&Delisted(1));
+    let frame = delist.stamp(&mut venue.log, GATEWAY, INCARNATION);
+    assert_eq!(count(&lines(&venue.apply(&frame)), "Operator"), 4);
+    assert_eq!(venue.run(&order(BOB, "b", Side::Sell, 10, 50)), ["b refused: NotInThisPhase"]);
+    assert_eq!(count(&[after_timeout(&mut venue), after_timeout(&mut venue)].concat(), "Operator"), 6);
+    venue.audit();
+}
+
+#[test]
+fn the_day_ends_with_the_last_slice_of_its_orders_and_frees_their_ids() {
+    let mut venue = with_ten_orders();
+    assert_eq!(lines(&venue.send_with(&EndDay { act: act() }, &KeepPhases(1))).len(), 4);
+    assert_eq!(venue.run(&order(BOB, "of the new day", Side::Sell, 10, 105)), ["of the new day accepted"]);
+    assert_eq!(count(&[after_timeout(&mut venue), after_timeout(&mut venue)].concat(), "Expired"), 6);
+    assert_eq!(venue.run(&order(ALICE, "a9", Side::Buy, 10, 90)), ["a9 accepted"]);
+    assert_eq!(venue.depth(Side::Sell), [(105, 10, 0)]);
+    venue.audit();
 }

@@ -8,6 +8,14 @@ use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::{decimal, tags, timestamp};
 use fast_path::FastPathFields;
+use wire::attributes::{self, Attribute, ValueType};
+
+/// A list of an order message's tags: these, and those of the [optional attributes](wire::attributes).
+macro_rules! with_attributes {
+    ($($tag:literal),+ $(,)?) => {
+        &const { super::append_attributes::<{ [$($tag),+].len() + super::ATTRIBUTE_TAGS }>(&[$($tag),+]) }
+    };
+}
 
 mod fast_path;
 mod fix42;
@@ -21,6 +29,29 @@ pub use fix42::FIX42;
 pub use fix44::FIX44;
 pub use format::Format;
 pub use market_data::{FIX42_MARKET_DATA, FIX44_MARKET_DATA};
+
+/// How many attributes have a FIX tag.
+const ATTRIBUTE_TAGS: usize = {
+    let (mut at, mut count) = (0, 0);
+    while at < attributes::ALL.len() {
+        count += attributes::ALL[at].fix.is_some() as usize;
+        at += 1;
+    }
+    count
+};
+
+const fn append_attributes<const LEN: usize>(own: &[u32]) -> [u32; LEN] {
+    let (mut tags, mut len, mut at) = ([0; LEN], own.len(), 0);
+    tags.split_at_mut(len).0.copy_from_slice(own);
+    while at < attributes::ALL.len() {
+        if let Some((tag, _)) = attributes::ALL[at].fix {
+            tags[len] = tag;
+            len += 1;
+        }
+        at += 1;
+    }
+    tags
+}
 
 /// Whether `text` is a standard MsgType in any supported FIX version, even one later than the session's.
 fn is_msg_type(text: &[u8]) -> bool {
@@ -173,7 +204,18 @@ impl Dictionary {
     pub fn format(&self, tag: u32) -> Option<Format> {
         let known = self.formats.get(tag as usize).copied();
         let later = || self.later.iter().find(|(later, _)| *later == tag).map(|(_, format)| *format);
-        known.or_else(later).or_else(|| ledger::format(tag)).filter(|format| *format != Format::Undefined)
+        let of_attribute = || {
+            Attribute::of_tag(tag).map(|attribute| match attribute.value_type {
+                ValueType::Price => Format::Decimal,
+                ValueType::Count(_) => Format::Count,
+                ValueType::Flag => Format::Bool,
+            })
+        };
+        known
+            .or_else(later)
+            .or_else(|| ledger::format(tag))
+            .or_else(of_attribute)
+            .filter(|format| *format != Format::Undefined)
     }
 
     /// Validates a message and returns the first error. Checks the structure first, then each field in order,

@@ -1,15 +1,16 @@
-//! Converts an order's parties, short-sale flag and stop condition. The log stores the parties as FIX 4.4
+//! Converts an order's parties, short-sale flag and optional attributes. The log stores the parties as FIX 4.4
 //! fields, so that reports in both protocols can show them.
 
 use super::requests::Invalid;
 use crate::fix::requests::MAX_ECHOED_BYTES;
 use fix::{Fields, SOH, Version, tags};
+use sbe::attributes::AttributeValue;
 use sbe::details::{OrderDetails, Party, ShortSale};
-use sbe::orders::OrderTerms;
 use sbe::stops::OrderCondition;
+use wire::attributes::{self, OrderAttributes};
 use wire::stops::{StopLoss, Trail};
-use wire::terms::{OrderType, Side};
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, Price, Rules, attachment};
+use wire::terms::Side;
+use wire::{AttachmentBuffer, AttachmentKind, Attachments, Price, attachment};
 
 pub(super) fn attach(
     side: Side,
@@ -77,39 +78,37 @@ pub(super) fn of_report(report: u64, attached: Attachments<'_>) -> Option<OrderD
     (short_sale.is_some() || !parties.is_empty()).then_some(OrderDetails { report, short_sale, parties })
 }
 
-/// Attaches the stop-loss or the trailing distance of a request. The other one must be all zeros.
-pub(super) fn attach_condition(
-    terms: &OrderTerms,
-    stop_loss: StopLoss,
-    trail: Trail,
-    rules: Rules,
-    to: &mut AttachmentBuffer,
-) -> Result<(), Invalid> {
-    match terms.order_type {
-        _ if !rules.has_stop_conditions() => {
-            return Err(
-                "this message begins with rules 9: an operator activates them with `lockstep rules 9`".into(),
-            );
+/// Converts the attributes of an `AttributedOrder` or an `AttributedReplace`.
+pub(super) fn listed_attributes(entries: &[AttributeValue]) -> Result<OrderAttributes, Invalid> {
+    let mut named = OrderAttributes::default();
+    for &AttributeValue { attribute_id: id, attribute_value } in entries {
+        match attributes::ALL.iter().find(|attribute| attribute.id == id) {
+            None => return Err(format!("attributeId {id} is not in the table of attributes").into()),
+            Some(attribute) if named.get(attribute).is_some() => {
+                return Err(format!("attributeId {id} is listed twice").into());
+            }
+            Some(attribute) => named.set(attribute, attribute_value),
         }
-        OrderType::Limit if trail == Trail::default() && { stop_loss.stop_price } != Price(0) => {
-            to.add(&stop_loss);
-        }
-        OrderType::Limit => {
-            return Err("a Limit order needs a stopLossPrice, and no trailTicks or trailBasisPoints".into());
-        }
-        OrderType::Stop
-            if trail.is_valid() && stop_loss == StopLoss::default() && terms.stop_price == Price(0) =>
-        {
-            to.add(&trail);
-        }
-        OrderType::Stop => {
-            return Err(
-                "a Stop order needs either trailTicks, or trailBasisPoints below 10000, and no prices".into(),
-            );
-        }
-        _ => return Err("orderType must be Limit for a stop-loss, or Stop for a trailing stop".into()),
     }
-    Ok(())
+    Ok(named)
+}
+
+/// Converts the fields of a `ConditionalOrder` or a `ConditionalReplace`, which name a whole stop-loss or a distance.
+pub(super) fn condition_attributes(
+    [stop_price, limit]: [Price; 2],
+    [ticks, basis_points]: [u32; 2],
+) -> Result<OrderAttributes, Invalid> {
+    let stop_loss = [(attributes::STOP_LOSS_PRICE, stop_price.0), (attributes::STOP_LOSS_LIMIT, limit.0)];
+    let trail = [
+        (attributes::TRAILING_TICKS, ticks.into()),
+        (attributes::TRAILING_BASIS_POINTS, basis_points.into()),
+    ];
+    let given = [stop_loss, trail].into_iter().filter(|pair| pair.iter().any(|(_, value)| *value != 0));
+    let named: OrderAttributes = given.flatten().collect();
+    if named.is_empty() {
+        return Err("give a stopLossPrice, trailTicks or trailBasisPoints".into());
+    }
+    Ok(named)
 }
 
 /// Builds the `OrderCondition` message that precedes a report, if the order has a stop-loss or trails.

@@ -16,6 +16,7 @@ use sbe::{ClientMessage, Text};
 use wire::attachment::{
     Amount, CancelAfter, FirstAttempt, IdempotentCancel, KillSwitch, NamedOrder, OwnSwitch,
 };
+use wire::attributes::{OrderAttributes, Purpose};
 use wire::batch::{
     self, Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
 };
@@ -31,7 +32,6 @@ use wire::quotes::{
     EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
     QuoteEntry, QuoteSide,
 };
-use wire::stops::{StopLoss, Trail};
 use wire::terms::{CancelWhen, MAX_QUANTITY_DECIMALS};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
@@ -121,24 +121,34 @@ impl RequestReader<'_> {
                 self.replace(*terms, *order_id, original_id, request_id)?
             }
             ClientMessage::ConditionalOrder(order) => {
-                let stop_loss = StopLoss::new(order.stop_loss_price, order.stop_loss_limit);
-                let trail = Trail {
-                    ticks: order.trail_ticks,
-                    basis_points: order.trail_basis_points,
-                    tick: Price(0),
-                };
-                details::attach_condition(&order.terms, stop_loss, trail, self.rules, self.attached)?;
+                let prices = [order.stop_loss_price, order.stop_loss_limit];
+                let named =
+                    details::condition_attributes(prices, [order.trail_ticks, order.trail_basis_points])?;
+                self.attach(&named, &order.terms, Purpose::New).map_err(with_conditional_names)?;
                 self.new_order(order.terms, order.account, Money(0), &order.request_id)?
             }
             ClientMessage::ConditionalReplace(replace) => {
-                let stop_loss = StopLoss::new(replace.stop_loss_price, replace.stop_loss_limit);
-                let trail = Trail {
-                    ticks: replace.trail_ticks,
-                    basis_points: replace.trail_basis_points,
-                    tick: Price(0),
-                };
-                details::attach_condition(&replace.terms, stop_loss, trail, self.rules, self.attached)?;
+                let prices = [replace.stop_loss_price, replace.stop_loss_limit];
+                let named =
+                    details::condition_attributes(prices, [replace.trail_ticks, replace.trail_basis_points])?;
+                self.attach(&named, &replace.terms, Purpose::Replace).map_err(with_conditional_names)?;
                 self.replace(replace.terms, replace.order_id, &replace.original_id, &replace.request_id)?
+            }
+            ClientMessage::AttributedOrder(order) => {
+                details::attach(order.terms.side, order.short_sale, &order.parties, self.attached)?;
+                self.attach(&details::listed_attributes(&order.attributes)?, &order.terms, Purpose::New)?;
+                self.new_order(order.terms, order.account, order.amount, &order.request_id)?
+            }
+            ClientMessage::AttributedReplace(replace) => {
+                let named = details::listed_attributes(&replace.attributes)?;
+                details::attach(replace.terms.side, replace.short_sale, &replace.parties, self.attached)?;
+                self.attach(&named, &replace.terms, Purpose::Replace)?;
+                let mut request =
+                    self.replace(replace.terms, replace.order_id, &replace.original_id, &replace.request_id)?;
+                if let (Request::Replace(command), true) = (&mut request, self.rules.keeps_unnamed_terms()) {
+                    named.mark_unnamed(&mut command.terms);
+                }
+                request
             }
             ClientMessage::MassCancel(cancel) => {
                 let (scope, (instrument, account)) = (cancel.scope, subject(cancel.scope, cancel.subject)?);
@@ -259,6 +269,24 @@ impl RequestReader<'_> {
             ClientMessage::EncodedLedgerBatch(batch) => self.batch(batch.token, &batch.operations)?,
             _ => return Err("this message is not a request".into()),
         })
+    }
+
+    /// Checks and attaches the attributes that a request names.
+    fn attach(
+        &mut self,
+        named: &OrderAttributes,
+        terms: &OrderTerms,
+        purpose: Purpose,
+    ) -> Result<(), Invalid> {
+        named
+            .check(terms.order_type, purpose, self.rules, |attribute| attribute.name.to_owned())
+            .map_err(|error| error.text)?;
+        // A replace may repeat the stopPrice of the order's report, which moves nothing.
+        if purpose == Purpose::New && named.trail().is_some() && terms.stop_price != Price(0) {
+            return Err("stopPrice must be 0 for a trailing stop".into());
+        }
+        named.attach(self.attached);
+        Ok(())
     }
 
     fn dated(&mut self, dated: &DatedRequest) -> Result<Request, Invalid> {
@@ -455,6 +483,8 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
         ClientMessage::ConditionalOrder(request) => request.on_behalf_of,
         ClientMessage::ConditionalReplace(request) => request.on_behalf_of,
         ClientMessage::DetailedReplace(request) => request.on_behalf_of,
+        ClientMessage::AttributedOrder(request) => request.on_behalf_of,
+        ClientMessage::AttributedReplace(request) => request.on_behalf_of,
         ClientMessage::CancelOrder(request) => request.on_behalf_of,
         ClientMessage::ReplaceOrder(request) => request.on_behalf_of,
         ClientMessage::MassCancel(request) => request.on_behalf_of,
@@ -472,8 +502,8 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
 /// nesting.
 fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
     use ClientMessage::{
-        CancelOrder, ConditionalOrder, ConditionalReplace, DetailedOrder, DetailedReplace,
-        IdempotentMassCancel, MassCancel, NewOrder, ReplaceOrder,
+        AttributedOrder, AttributedReplace, CancelOrder, ConditionalOrder, ConditionalReplace, DetailedOrder,
+        DetailedReplace, IdempotentMassCancel, MassCancel, NewOrder, ReplaceOrder,
     };
     let bytes = &*dated.encoded_request;
     let frame = sbe::scan(bytes).map_err(|error| format!("encodedRequest: {error}"))?;
@@ -488,6 +518,8 @@ fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
         | DetailedReplace(_)
         | ConditionalOrder(_)
         | ConditionalReplace(_)
+        | AttributedOrder(_)
+        | AttributedReplace(_)
         | MassCancel(_)
         | IdempotentMassCancel(_)) => Ok(request),
         _ => Err("encodedRequest must be an order, a cancel, a replace or a mass cancel".into()),
@@ -664,4 +696,11 @@ pub(crate) fn read_logon(
             CancelOnDisconnect::MOST_AFTER_MS
         )),
     }
+}
+
+/// `ConditionalOrder` and `ConditionalReplace` call the trailing distances `trailTicks` and `trailBasisPoints`.
+fn with_conditional_names(error: Invalid) -> Invalid {
+    let text =
+        error.text.replace("trailingTicks", "trailTicks").replace("trailingBasisPoints", "trailBasisPoints");
+    Invalid { text, ..error }
 }

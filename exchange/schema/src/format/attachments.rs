@@ -44,22 +44,15 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(FirstAttempt(time)) = attached.value() {
         write!(f, "; first attempted on the trading day of {}", Utc(time))?;
     }
-    if let Some(wire::stops::StopLoss { stop_price, limit, is_triggered }) = attached.value() {
-        write!(
-            f,
-            "; {} at {stop_price}",
-            if is_triggered == 0 { "stop-loss" } else { "triggered stop-loss" }
-        )?;
-        if limit.0 != 0 {
-            write!(f, " with the limit {limit}")?;
+    for (attribute, value) in wire::attributes::OrderAttributes::of(attached).iter() {
+        match attribute.value_type {
+            wire::attributes::ValueType::Flag if value == 0 => {}
+            wire::attributes::ValueType::Flag => write!(f, "; {}", attribute.name)?,
+            _ => write!(f, "; {} {value}", attribute.name)?,
         }
     }
-    match attached.value() {
-        Some(wire::stops::Trail { ticks: 0, basis_points, .. }) => {
-            write!(f, "; trails by {basis_points} basis points")?;
-        }
-        Some(wire::stops::Trail { ticks, .. }) => write!(f, "; trails by {ticks} ticks")?,
-        None => {}
+    if attached.get(AttachmentKind::Continued).is_some() {
+        f.write_str("; a market order continues it")?;
     }
     for &wire::stops::MovedStop { order, best } in attached.list(AttachmentKind::MovedStops) {
         write!(f, "; order {order} now trails the price {best}")?;

@@ -85,6 +85,20 @@ impl ExchangeClient for InstructionClient {
                 self.add_later_events(&mut executed, is_cancellation, is_result)?;
             }
         }
+        // The day ends with the last slice of its expired orders.
+        if let Ok(Command::EndDay(_)) = Frame::read(&executed.frame)?.command() {
+            let is_result = |event: &Event<'_>| {
+                matches!(event.data(), Ok(EventData::DayEnded(_) | EventData::AdministrationRefused(_)))
+            };
+            if !executed
+                .events
+                .iter()
+                .filter_map(|bytes| Event::read_verified(bytes).ok())
+                .any(|event| is_result(&event))
+            {
+                self.add_later_events(&mut executed, |_| false, is_result)?;
+            }
+        }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)
     }
 }

@@ -5,7 +5,7 @@ use crate::history::ExchangeHistory;
 use follower::View as _;
 use node::configuration::Destination;
 use reporter::parts::Task;
-use reporter::records::{Balance, OpenOrder, Order, Position, Trade, Transfer};
+use reporter::records::{AttributedOrder, Balance, OpenOrder, Position, Trade, Transfer};
 use reporter::table::schema;
 use reporter::{Reporter, Settings, Store, end_of_day};
 use serde_json::{Value, json};
@@ -501,7 +501,7 @@ fn a_market_order_in_a_call_is_in_the_book_at_midnight_without_a_price() {
 fn the_document_names_every_column() {
     let tables = [
         schema::<Trade>(),
-        schema::<Order>(),
+        schema::<AttributedOrder>(),
         schema::<Transfer>(),
         schema::<Balance>(),
         schema::<Position>(),

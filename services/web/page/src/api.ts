@@ -54,6 +54,8 @@ export interface Order {
   remainingQuantity: string;
   averagePrice: string | null;
   status: string;
+  cancelReason?: string;
+  predecessorId?: string;
 }
 
 /** One side of a trade. */

@@ -1,7 +1,7 @@
 // The dialog in which an open order is changed.
 
 import { client, hasStatus, rejectedField, showOutcome, type Order } from './api';
-import { isTrailing, typedDistance } from './conditions';
+import { isTrailing, nameStopLoss, percent, typedDistance, typedPercent } from './conditions';
 import { find } from './dom';
 import { typedDecimal } from './format';
 
@@ -10,6 +10,7 @@ const FIELDS = ['price', 'stopPrice', 'quantity', 'stopLossPrice', 'stopLossLimi
 /** The value of a field as text, or `null` if this order has no such field that can be changed. */
 function changeable(order: Order, name: (typeof FIELDS)[number]): string | null {
   const isFixed = name === 'stopPrice' ? isTrailing(order) : name.startsWith('stopLoss') && order.stopLossTriggered;
+  if (name === 'trailingBasisPoints' && order.trailingBasisPoints) return percent(order.trailingBasisPoints);
   return isFixed ? null : (order[name]?.toString() ?? null);
 }
 
@@ -33,6 +34,7 @@ export class ChangeDialog {
   /** `summary` names the order. */
   open(order: Order, summary: string) {
     this.order = order;
+    nameStopLoss('change-', order.side);
     find('#change-what').textContent = `${summary}. A lower quantity keeps the order's place in the queue, any other change does not.`;
     for (const name of FIELDS) {
       const field = this.field(name);
@@ -54,7 +56,8 @@ export class ChangeDialog {
     if (!order) return;
     const changed = FIELDS.map((name) => this.field(name)).filter((field) => !field.disabled && field.value.trim() !== field.defaultValue);
     if (changed.length === 0) return this.dialog.close();
-    const body = Object.fromEntries(changed.map(({ name, value }) => [name, name.startsWith('trailing') ? typedDistance(value) : typedDecimal(value)]));
+    const readers: Record<string, (text: string) => unknown> = { trailingTicks: typedDistance, trailingBasisPoints: typedPercent };
+    const body = Object.fromEntries(changed.map(({ name, value }) => [name, (readers[name] ?? typedDecimal)(value)]));
     const button = find<HTMLButtonElement>('#change-submit');
     button.disabled = true;
     const error = await showOutcome(find('#change-answer'), async () => {

@@ -190,7 +190,7 @@ export class Chart {
     for (const order of this.orders.filter((order) => order.symbol === symbol)) {
       const { side, price: limit, stopPrice, remainingQuantity } = order;
       const kind = stopPrice ? `${isTrailing(order) ? 'trailing' : 'stop'} ${side}` : side;
-      for (const [name, at] of [[kind, stopPrice ?? limit], [`stop-loss ${side}`, waitingStopLoss(order)]] as const) {
+      for (const [name, at] of [[kind, stopPrice ?? limit], [side === 'buy' ? 'buy stop' : 'stop-loss sell', waitingStopLoss(order)]] as const) {
         if (!at) continue;
         const line = lines.get(`${name} ${at}`) ?? { price: Number(at), side, kind: name, sum: 0 };
         line.sum += Number(remainingQuantity);

@@ -3,7 +3,7 @@
 import type { Account } from './account';
 import { client, hasStatus, showOutcome, type Fill, type Instrument, type Order } from './api';
 import { ChangeDialog } from './change';
-import { condition, waitingStopLoss } from './conditions';
+import { condition, stopLossEnd, waitingStopLoss } from './conditions';
 import { choices, find, make, oncePerFrame, Rows } from './dom';
 import { clock, money, orderType, price, quantity, TIMES_IN_FORCE, words } from './format';
 
@@ -116,12 +116,13 @@ export class Orders {
   private closedRow(order: Order) {
     const { filledQuantity: filled, quantity: all, averagePrice, symbol, status } = order;
     const isPartial = filled !== '0' && filled !== all;
+    const end = stopLossEnd(order, [...this.account.open, ...this.account.closed]) ?? words(status);
     return this.row(order.side, [
       clock(order.creationTime),
       summary(order),
       conditions(order),
       averagePrice ? this.price(averagePrice, symbol) : this.limits(order),
-      isPartial ? `${words(status)}, ${quantity(filled)} filled` : words(status),
+      isPartial ? `${end}, ${quantity(filled)} filled` : end,
     ]);
   }
 

@@ -4,7 +4,7 @@ import Big from 'big.js';
 import type { Account } from './account';
 import { client, rejectedField, showOutcome, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
-import { typedDistance, waitingStopLoss } from './conditions';
+import { firstStop, nameStopLoss, typedPercent, waitingStopLoss } from './conditions';
 import { find, make, oncePerFrame } from './dom';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
 import { digits, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
@@ -34,7 +34,7 @@ function outcome(order: Order, instrument: Instrument): string {
   if (open === '0') return filled === '0' ? 'There was no match: nothing was filled.' : `${done}.`;
   if (filled !== '0') return `${done}, ${quantity(open)} rest in the book.`;
   const stopLoss = waitingStopLoss(order);
-  if (stopLoss) return `It rests in the book, with a stop-loss at ${price(stopLoss, instrument)}.`;
+  if (stopLoss) return `It rests in the book, ${order.side === 'buy' ? 'and buys anyway from' : 'with a stop-loss at'} ${price(stopLoss, instrument)}.`;
   return stopPrice ? `It waits for its stop price of ${price(stopPrice, instrument)}.` : 'It rests in the book.';
 }
 
@@ -174,9 +174,9 @@ export class Ticket {
   }
 
   private drafted(): Draft {
-    const { side, type, price, stopPrice, quantity, timeInForce } = this.input();
+    const { side, type, price, stopPrice, trail, quantity, timeInForce } = this.input();
     const isForAuction = this.phase !== 'continuous' || timeInForce === 'atTheOpen' || timeInForce === 'atTheClose';
-    return { side, orderType: type, price: parsed(price || stopPrice), quantity: parsed(quantity), isForAuction };
+    return { side, orderType: type, price: trail ? firstStop(side, trail, this.lastPrice) : parsed(price || stopPrice), quantity: parsed(quantity), isForAuction };
   }
 
   /** Shows the fields of the order's type, with the usual time in force. */
@@ -201,7 +201,10 @@ export class Ticket {
   private take(share: number) {
     const { instrument, account } = this;
     if (!instrument) return;
-    const amount = affordable(this.drafted(), share, available(account.holdings, instrument), this.sides, inTier(instrument, account.feeTier));
+    const [draft, { stopLossPrice, stopLossLimit }] = [this.drafted(), this.input()];
+    // A buy with a stop-loss reserves funds at the highest of its prices.
+    for (const other of [parsed(stopLossPrice), parsed(stopLossLimit)]) if (other && draft.price?.lt(other)) draft.price = other;
+    const amount = affordable(draft, share, available(account.holdings, instrument), this.sides, inTier(instrument, account.feeTier));
     this.field('quantity').value = amount.toFixed();
     this.draw();
   }
@@ -216,6 +219,8 @@ export class Ticket {
     if (!instrument) return;
     const { side, type, price: at, stopPrice, stopLossPrice, trail, quantity: size, timeInForce } = this.input();
     this.form.dataset.side = side;
+    nameStopLoss('', side);
+    const first = firstStop(side, trail, this.lastPrice);
     const postOnly = this.field('postOnly');
     postOnly.disabled = !canBePostOnly(type, timeInForce);
     if (postOnly.disabled) postOnly.checked = false;
@@ -224,7 +229,7 @@ export class Ticket {
     const where = {
       market: 'at the market',
       limit: `at ${at || '…'}${stopLossPrice && ` or from ${stopLossPrice}`}`,
-      stop: trail ? `trailing by ${trail} bp` : `at the market from ${stopPrice || '…'}`,
+      stop: trail ? `trailing by ${trail} %${first ? `, now from ${price(first.toFixed(digits(instrument)), instrument)}` : ''}` : `at the market from ${stopPrice || '…'}`,
       stopLimit: `at ${at || '…'} from ${stopPrice || '…'}`,
     };
     place.textContent = `${side === 'buy' ? 'Buy' : 'Sell'} ${size || '…'} ${instrument.symbol} ${where[type]}`;
@@ -283,7 +288,7 @@ export class Ticket {
       ...(stopPrice && { stopPrice }),
       ...(stopLossPrice && { stopLossPrice }),
       ...(stopLossLimit && { stopLossLimit }),
-      ...(trail && { trailingBasisPoints: typedDistance(trail) }),
+      ...(trail && { trailingBasisPoints: typedPercent(trail) }),
       ...(postOnly && { postOnly }),
     };
     for (const field of this.form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');

@@ -18,7 +18,7 @@ test('both kinds of order are placed, changed, triggered and cancelled', async (
   const protect = async () => {
     await enter('Limit', { Price: '1200', 'Stop-loss at': '900' }, 'It rests in the book, with a stop-loss at 900.00.');
     await checkLook(page, 'stop-loss');
-    await enter('Stop', { 'Or trail by basis points': '2000' }, 'It waits for its stop price of 800.00.');
+    await enter('Stop', { 'Or trail by %': '20' }, 'It waits for its stop price of 800.00.');
   };
 
   await trade('1000');
@@ -29,7 +29,7 @@ test('both kinds of order are placed, changed, triggered and cancelled', async (
   await expect(rows).toHaveCount(0);
 
   await protect();
-  for (const [order, label, value] of [[both, 'Stop-loss at', '950'], [trailing, 'Trail by basis points', '1000']] as const) {
+  for (const [order, label, value] of [[both, 'Stop-loss at', '950'], [trailing, 'Trail by %', '10']] as const) {
     await order.getByRole('button', { name: /^Change/ }).click();
     await page.getByRole('dialog').getByLabel(label).fill(value);
     await page.locator('#change-submit').click();
@@ -43,5 +43,18 @@ test('both kinds of order are placed, changed, triggered and cancelled', async (
   await trade('950');
   await expect(rows).toHaveCount(0);
   await page.getByRole('button', { name: 'History' }).click();
-  await expect(rows.filter({ hasText: /940\.00.*filled/ })).toHaveText([/trailing 1000 bp/, /stop-loss triggered/]);
+  await expect(rows.filter({ hasText: /940\.00.*filled/ })).toHaveText([/trailing 10 %/, /stop-loss triggered/]);
+
+  // All that can be spent: a buy reserves funds at its highest price, and a trailing buy at its first stop price.
+  await page.getByRole('radio', { name: 'Buy', exact: true }).check();
+  for (const [type, fields, answer] of [['Limit', { Price: '900', 'Buy anyway from': '1000' }, /buys anyway from 1,?000.00/], ['Stop', { 'Or trail by %': '5' }, /waits for/]] as const) {
+    await page.getByRole('radio', { name: type, exact: true }).check();
+    for (const [label, value] of Object.entries(fields)) await ticket.getByLabel(label, { exact: true }).fill(value);
+    if (type === 'Stop') await expect(page.locator('#place')).toContainText('trailing by 5 %, now from 987.00');
+    await page.getByRole('button', { name: '100 %' }).click();
+    await page.locator('#place').click();
+    await expect(page.locator('#answer')).toHaveText(answer);
+    await page.locator('#cancel-all').click();
+    await expect(page.locator('#cancel-all')).toBeHidden();
+  }
 });

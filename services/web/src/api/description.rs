@@ -27,6 +27,7 @@ struct Routes;
 impl Modify for Routes {
     fn modify(&self, description: &mut OpenApi) {
         routes::describe(description);
+        super::attributes::describe(description);
     }
 }
 

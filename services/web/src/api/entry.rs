@@ -1,16 +1,17 @@
 //! Parses new orders and order changes into the engine's terms, and compares a retry with the original
 //! request. Only the shape of a request is validated here; the engine enforces the trading rules.
 
-use super::conditions::{self, ConditionFields};
+use super::attributes;
 use super::fields::{Fields, Time};
 use super::problem::{Code, Problem};
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Decimals, OrderType, SelfTradePrevention, Side, TimeInForce};
+use crate::order_attributes::AttributedTerms;
 use crate::state::ExchangeState;
-use crate::stop_conditions::Condition;
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
+use wire::attributes::OrderAttributes;
 use wire::terms::{self, PostOnly, SelfTrade, Terms};
 use wire::{AccountId, AccountName, Money, Nanos, ParticipantId, Price, Qty};
 
@@ -30,18 +31,6 @@ pub(crate) struct NewOrder {
     /// The trigger price, for `stop` and `stopLimit`.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
-    /// For `limit`: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_price: Option<String>,
-    /// The order's limit once its stop-loss has triggered. Default: it executes at the market.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_limit: Option<String>,
-    /// For `stop`, instead of `stopPrice`: the stop price follows the best price at a distance of this many ticks.
-    #[schema(minimum = 1)]
-    trailing_ticks: Option<u32>,
-    /// Like `trailingTicks`, but in hundredths of a percent of the best price.
-    #[schema(minimum = 1, maximum = 9999)]
-    trailing_basis_points: Option<u32>,
     /// The order quantity. Give either this or `amount`.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
     quantity: Option<String>,
@@ -101,18 +90,6 @@ pub(crate) struct Change {
     /// The new stop price.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
-    /// The new price of the order's stop-loss.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_price: Option<String>,
-    /// The new limit after the stop-loss has triggered.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_limit: Option<String>,
-    /// The new distance of a trailing stop in ticks.
-    #[schema(minimum = 1)]
-    trailing_ticks: Option<u32>,
-    /// The new distance of a trailing stop in basis points.
-    #[schema(minimum = 1, maximum = 9999)]
-    trailing_basis_points: Option<u32>,
     /// The new total quantity, including the filled quantity.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,
@@ -151,9 +128,8 @@ pub(super) fn read_account(
 /// A new order as it was requested.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestedOrder {
-    /// The [folded](crate::stop_conditions) terms. The quantity is 0 if the order is sized by `amount`; the
-    /// engine then computes it.
-    pub(super) terms: Terms,
+    /// The quantity is 0 if the order is sized by `amount`; the engine then computes it.
+    pub(super) order: AttributedTerms,
     pub(super) amount: Option<Money>,
     /// Whether the request omitted the self-trade prevention mode, so that the participant's default was
     /// used. The default may change before a retry, so the mode is then ignored when comparing the retry with
@@ -163,10 +139,14 @@ pub(super) struct RequestedOrder {
 
 impl RequestedOrder {
     /// Whether this request is a retry of the one that placed an order with these terms and this amount.
-    pub(super) fn repeats(&self, placed: &Terms, amount: Option<Money>) -> bool {
-        let qty = if amount.is_some() { Qty(0) } else { placed.qty };
-        let self_trade = if self.has_default_self_trade { self.terms.self_trade } else { placed.self_trade };
-        self.amount == amount && has_same_terms(&self.terms, &Terms { qty, self_trade, ..*placed })
+    pub(super) fn repeats(&self, mut placed: AttributedTerms, amount: Option<Money>) -> bool {
+        if amount.is_some() {
+            placed.terms.qty = Qty(0);
+        }
+        if self.has_default_self_trade {
+            placed.terms.self_trade = self.order.terms.self_trade;
+        }
+        self.amount == amount && has_same_terms(&self.order, &placed)
     }
 }
 
@@ -179,16 +159,17 @@ pub(super) fn read(
     let symbol = Fields::required("symbol", fields.text("symbol")?)?;
     let side = Fields::required("side", fields.word("side", Side::NAMES)?)?;
     let order_type = fields.word("orderType", OrderType::NAMES)?.unwrap_or(OrderType::Limit);
+    let unknown = || Problem::rule("symbol", Code::UnknownSymbol, format!("{symbol:?} is not traded here"));
+    let instrument = state.instrument(&symbol).ok_or_else(unknown)?;
+    let named = attributes::read(&mut fields, Decimals::of(&instrument.terms))?;
     let usual = match order_type {
-        _ if conditions::first_field(&fields).is_some() => TimeInForce::GoodTillCancel,
+        _ if attributes::has_condition(&named) => TimeInForce::GoodTillCancel,
         OrderType::Market => TimeInForce::ImmediateOrCancel,
         _ => TimeInForce::Day,
     };
     let time_in_force = fields.word("timeInForce", TimeInForce::NAMES)?.unwrap_or(usual);
     let expire = read_expiry(&mut fields, time_in_force)?;
     let self_trade = fields.word("selfTradePrevention", SelfTradePrevention::NAMES)?;
-    let unknown = || Problem::rule("symbol", Code::UnknownSymbol, format!("{symbol:?} is not traded here"));
-    let instrument = state.instrument(&symbol).ok_or_else(unknown)?;
     let Decimals { price: digits, qty: qty_digits } = Decimals::of(&instrument.terms);
     let (price, stop_price) = (fields.price("price", digits)?, fields.price("stopPrice", digits)?);
     let amount = fields.amount("amount", state.ledger.money_decimals(&instrument.terms))?;
@@ -207,7 +188,6 @@ pub(super) fn read(
         }
     };
     let (post_only, display) = (fields.flag("postOnly")?, fields.quantity("displayQuantity", qty_digits)?);
-    let condition = ConditionFields::read(&mut fields, Decimals::of(&instrument.terms))?;
     fields.finish()?;
     let priced = |name: &'static str, price: Option<Price>, kinds: [OrderType; 2]| match (
         price,
@@ -230,8 +210,8 @@ pub(super) fn read(
         self_trade: self_trade.map_or(default_self_trade, Into::into),
         post_only: if post_only { PostOnly::Yes } else { PostOnly::No },
         stop_price: match stop_price {
-            None if condition.is_trailing() => Price(0),
-            Some(_) if condition.is_trailing() => {
+            None if named.trail().is_some() => Price(0),
+            Some(_) if named.trail().is_some() => {
                 let detail = "a trailing stop has no stopPrice of its own: leave it out";
                 return Err(Problem::rule("stopPrice", Code::UnsupportedOrder, detail));
             }
@@ -245,8 +225,8 @@ pub(super) fn read(
             qty,
         )
     };
-    let terms = condition.of_new_order(state, terms)?;
-    Ok((instrument, RequestedOrder { terms, amount, has_default_self_trade: self_trade.is_none() }))
+    let order = attributes::of_new_order(named, terms, state.rules)?;
+    Ok((instrument, RequestedOrder { order, amount, has_default_self_trade: self_trade.is_none() }))
 }
 
 /// The expiry of an order; 0 unless it is good till date.
@@ -272,7 +252,7 @@ pub(super) struct Changes {
     price: Option<Price>,
     stop_price: Option<Price>,
     qty: Option<Qty>,
-    condition: ConditionFields,
+    attributes: OrderAttributes,
 }
 
 impl Changes {
@@ -282,11 +262,11 @@ impl Changes {
             price: fields.price("price", decimals.price)?,
             stop_price: fields.price("stopPrice", decimals.price)?,
             qty: fields.quantity("quantity", decimals.qty)?,
-            condition: ConditionFields::read(&mut fields, decimals)?,
+            attributes: attributes::read(&mut fields, decimals)?,
         };
         fields.finish()?;
         if changes
-            == (Self { price: None, stop_price: None, qty: None, condition: ConditionFields::default() })
+            == (Self { price: None, stop_price: None, qty: None, attributes: OrderAttributes::default() })
         {
             let detail = "there is nothing to change: give price, stopPrice or quantity";
             return Err(Problem::rule("quantity", Code::MissingField, detail));
@@ -295,45 +275,25 @@ impl Changes {
     }
 
     /// Fails if an order with these terms lacks a condition that is changed.
-    pub(super) fn check(self, terms: &Terms) -> Result<(), Problem> {
-        self.condition.check_change(terms, self.stop_price.is_some())
+    pub(super) fn check(self, order: &AttributedTerms, rules: wire::Rules) -> Result<(), Problem> {
+        attributes::check_change(&self.attributes, order, self.stop_price.is_some(), rules)
     }
 
-    /// The terms with these changes.
-    pub(super) fn apply(self, terms: &Terms) -> Terms {
-        self.condition.apply(Terms {
+    /// The order with these changes.
+    pub(super) fn apply(self, AttributedTerms { terms, attributes }: AttributedTerms) -> AttributedTerms {
+        let terms = Terms {
             price: self.price.unwrap_or(terms.price),
             stop_price: self.stop_price.unwrap_or(terms.stop_price),
             qty: self.qty.unwrap_or(terms.qty),
-            ..*terms
-        })
+            ..terms
+        };
+        AttributedTerms { terms, attributes: attributes.changed_by(self.attributes) }
     }
 }
 
-/// Whether two orders have the same terms.
-pub(super) fn has_same_terms(one: &Terms, other: &Terms) -> bool {
-    let key = |terms: &Terms| {
-        let (instrument, price, stop, qty) = (terms.instrument, terms.price, terms.stop_price, terms.qty);
-        // The engine chooses the stop price of a trailing stop.
-        let condition = Condition::of(terms);
-        let stop = if matches!(condition, Some(Condition::Trail(_))) { Price(0) } else { stop };
-        let (display, expire) = (terms.display, terms.expire);
-        (
-            instrument,
-            terms.side,
-            terms.order_type,
-            terms.time_in_force,
-            price,
-            stop,
-            qty,
-            terms.post_only,
-            display,
-            expire,
-            terms.self_trade,
-            condition,
-        )
-    };
-    key(one) == key(other)
+/// Whether two orders have the same terms and attributes.
+pub(super) fn has_same_terms(one: &AttributedTerms, other: &AttributedTerms) -> bool {
+    (one.requested(), one.attributes) == (other.requested(), other.attributes)
 }
 
 const _: () = assert!(terms::MAX_QTY.0 <= i64::MAX as u64, "a quantity is read as a signed number");

@@ -5,9 +5,9 @@
 //! that they do not delay writes. Orders continue in `trading`, and transfers in `wallet`.
 
 pub(crate) mod account;
+mod attributes;
 pub(crate) mod bodies;
 mod bookmark;
-mod conditions;
 pub(crate) mod csv;
 mod demo;
 mod description;
@@ -30,6 +30,7 @@ mod queue;
 mod reads;
 mod refusals;
 mod routes;
+mod successors;
 pub(crate) mod trading;
 mod trading_day;
 pub(crate) mod wallet;

@@ -117,18 +117,6 @@ pub(crate) struct ChangeOf {
     /// The new stop price.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     stop_price: Option<String>,
-    /// The new price of the order's stop-loss.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_price: Option<String>,
-    /// The new limit after the stop-loss has triggered.
-    #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
-    stop_loss_limit: Option<String>,
-    /// The new distance of a trailing stop in ticks.
-    #[schema(minimum = 1)]
-    trailing_ticks: Option<u32>,
-    /// The new distance of a trailing stop in basis points.
-    #[schema(minimum = 1, maximum = 9999)]
-    trailing_basis_points: Option<u32>,
     /// The new total quantity, including the filled quantity.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     quantity: Option<String>,
@@ -344,7 +332,10 @@ pub(crate) fn list_of(
     let next = next.map(|next| next.to_string());
     Ok(match format {
         Format::Json => super::json(&Orders { orders, next }),
-        Format::Csv => csv::response("orders", &COLUMNS, &orders, next),
+        Format::Csv => {
+            let attributes = wire::attributes::ALL.iter().map(|attribute| attribute.name);
+            csv::response("orders", &COLUMNS.into_iter().chain(attributes).collect::<Vec<_>>(), &orders, next)
+        }
     })
 }
 

@@ -58,7 +58,7 @@ pub(super) fn of(
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {
     let rejected = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
-    let (mut terms, funded_at) = super::conditions::preview(state, &requested.terms)?;
+    let (mut terms, funded_at) = super::attributes::preview(state, &requested.order)?;
     if let Some(amount) = requested.amount {
         terms.qty = quantity_for(state, instrument, &terms, amount).map_err(rejected)?;
     }

@@ -15,27 +15,27 @@ use super::preview::{self, Preview};
 use super::problem::{Code, Problem};
 use super::queue::{RequestQueue, Subject};
 use super::wallet::position::catch_up_if_possible;
-use super::{instrument, refusals, trading_day};
+use super::{attributes, instrument, refusals, successors, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
 use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
-use crate::history::{FinishedOrder, LogKey, cancel_reason_of};
+use crate::history::{FinishedOrder, LogKey, OrderUpdate, Owner, cancel_reason_of};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
+use crate::order_attributes::AttributedTerms;
 use crate::pending::{OrderReport, RequestOutcome};
 use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
-use crate::stop_conditions::Condition;
 use axum::http::StatusCode;
 use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
 use wire::event::RejectReason;
-use wire::terms::{SelfTrade, Side, Terms, Trading};
+use wire::terms::{SelfTrade, Side, Trading};
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId, Symbol};
 
 /// The most history records scanned when looking up a finished order by id.
-const MAX_SEARCHED: u64 = 100_000;
+pub(super) const MAX_SEARCHED: u64 = 100_000;
 
 /// An order for an API key from the key file can be routed only once the log shows this node's logon for that
 /// key. This is how many times a request waits one second for that logon.
@@ -170,7 +170,7 @@ async fn place_order(
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
         let (instrument, requested) = entry::read(&state, self_trade.unwrap_or(SelfTrade::Allow), fields)?;
-        let (terms, owner) = (requested.terms, owner.unwrap_or_default());
+        let (order, terms, owner) = (requested.order, requested.order.terms, owner.unwrap_or_default());
         let account = match &named_account {
             Some(name) => entry::read_account(&state, owner, name)?,
             None => state.default_account(owner).unwrap_or_default(),
@@ -180,9 +180,9 @@ async fn place_order(
             return Ok((StatusCode::OK, Answer::Preview(preview)));
         }
         let (symbol, decimals) = (instrument.terms.symbol, Decimals::of(&instrument.terms));
-        let kind = requested.amount.map_or(RequestKind::New(terms, decimals), |amount| {
+        let kind = requested.amount.map_or(RequestKind::New(order, decimals), |amount| {
             RequestKind::NewForAmount(
-                terms,
+                order,
                 decimals,
                 (amount, state.ledger.money_decimals(&instrument.terms)),
             )
@@ -200,8 +200,8 @@ async fn place_order(
         if let Some(key) = &key {
             app.hashed_keys.remember(cl_ord_id, &key.text);
         }
-        let json = Order::requested(terms, cl_ord_id, account, &state);
-        let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json };
+        let json = Order::requested(order, cl_ord_id, account, &state);
+        let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, order, decimals, json };
         (request, requested, Box::new(known))
     };
     let account = known.json.account.clone();
@@ -228,8 +228,8 @@ async fn place_order(
             repeated(first)
         }
         outcome => {
-            check_stop(app, &requested.terms, &outcome)?;
-            let id = executed_order(app, requested.terms.instrument, outcome)?;
+            check_stop(app, &requested.order, &outcome)?;
+            let id = executed_order(app, requested.order.terms.instrument, outcome)?;
             // This outcome came from an event that was matched only by ClOrdID. It may belong to a different
             // request that used the same idempotency key at another web node. If so, fail with a key reuse
             // error.
@@ -241,7 +241,7 @@ async fn place_order(
 
 /// Caches an order that the gateway has reported, and returns it for the response.
 async fn record_answer(app: &App, trader: Trader, report: &OrderReport, known: Box<KnownOrder>) -> Order {
-    let (json, has_condition) = (known.json.clone(), Condition::of(&known.terms).is_some());
+    let (json, has_condition) = (known.json.clone(), attributes::has_condition(&known.order.attributes));
     app.answered.record(app.state().place.outbound, trader.session, report, known);
     // Only the events give a trailing stop's price, or say that a stop-loss has triggered at once.
     if has_condition && Box::pin(AnsweredOrders::wait_until_reflected(app)).await {
@@ -263,7 +263,7 @@ fn find_placed(
     key: &IdempotencyKey,
     requested: &RequestedOrder,
 ) -> Result<Option<OrderId>, Problem> {
-    let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::Placed { terms, amount, .. } if requested.repeats(terms, *amount));
+    let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::Placed { terms, amount, .. } if requested.repeats(terms.get(), *amount));
     Ok(find_repeated(app, trader, Some(key), is_same)?.and_then(|first| match first {
         ExecutedRequest::Placed { order, .. } => Some(order),
         _ => None,
@@ -311,20 +311,20 @@ async fn change_known(
     fields: Fields,
 ) -> Answered {
     let known = find_known(app, trader, id)?;
-    let (symbol, decimals) = symbol_and_decimals(app, known.terms.instrument)?;
+    let (symbol, decimals) = symbol_and_decimals(app, known.order.terms.instrument)?;
     let changes = Changes::read(fields, decimals)?;
     let is_same = |first: &ExecutedRequest| {
         matches!(first, ExecutedRequest::Changed { order, before, after }
-            if *order == id && entry::has_same_terms(after, &changes.apply(before)))
+            if *order == id && entry::has_same_terms(&after.get(), &changes.apply(before.get())))
     };
     if find_repeated(app, trader, key.as_ref(), is_same)?.is_some() {
         return order(StatusCode::OK, find_order(app, trader, id)?);
     }
-    changes.check(&known.terms)?;
-    let terms = changes.apply(&known.terms);
+    changes.check(&known.order, app.state().rules)?;
+    let terms = changes.apply(known.order);
     let mut changed = Box::new(known.clone());
     changed.json.set_prices(terms, decimals);
-    changed.terms = terms;
+    changed.order = terms;
     let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals, app.state().rules);
     alter(app, trader, id, key.as_ref(), changed, ReplaceOrCancel { symbol, kind }, &is_same).await
 }
@@ -337,13 +337,14 @@ pub(super) async fn cancel(
     key: Option<IdempotencyKey>,
 ) -> Answered {
     let id = target.resolve(app, trader).await?;
+    let id = successors::in_memory(&app.state(), trader.session, id).map_or(id, |successor| successor.order);
     let is_same =
         |first: &ExecutedRequest| matches!(first, ExecutedRequest::Cancelled { order } if *order == id);
     if find_repeated(app, trader, key.as_ref(), is_same)?.is_some() {
         return order(StatusCode::OK, find_order(app, trader, id)?);
     }
     let known = find_known(app, trader, id)?;
-    let (symbol, _) = symbol_and_decimals(app, known.terms.instrument)?;
+    let (symbol, _) = symbol_and_decimals(app, known.order.terms.instrument)?;
     let kind = RequestKind::Cancel(known.cl_ord_id);
     alter(app, trader, id, key.as_ref(), Box::new(known), ReplaceOrCancel { symbol, kind }, &is_same).await
 }
@@ -370,9 +371,9 @@ async fn alter(
         first_attempt: trader.first_attempt,
         cl_ord_id,
         string: key.and_then(|key| key.full_text_if_needed(cl_ord_id)),
-        instrument: known.terms.instrument,
+        instrument: known.order.terms.instrument,
         symbol,
-        side: known.terms.side,
+        side: known.order.terms.side,
         account: wire::AccountId(0),
         kind,
     };
@@ -393,8 +394,8 @@ async fn alter(
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
         outcome => {
-            check_stop(app, &known.terms, &outcome)?;
-            executed_order(app, known.terms.instrument, outcome)?;
+            check_stop(app, &known.order, &outcome)?;
+            executed_order(app, known.order.terms.instrument, outcome)?;
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
     }
@@ -674,13 +675,13 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
 
 /// Fails if the engine has rejected an order with these terms because of its condition, or because its stop
 /// price is already reached.
-fn check_stop(app: &App, terms: &Terms, outcome: &RequestOutcome) -> Result<(), Problem> {
+fn check_stop(app: &App, order: &AttributedTerms, outcome: &RequestOutcome) -> Result<(), Problem> {
     match outcome {
-        RequestOutcome::EngineRejected { reason, .. } if Condition::of(terms).is_some() => {
-            super::conditions::explain(&app.state(), terms, *reason).map_or(Ok(()), Err)
+        RequestOutcome::EngineRejected { reason, .. } if attributes::has_condition(&order.attributes) => {
+            attributes::explain(&app.state(), order, *reason).map_or(Ok(()), Err)
         }
         RequestOutcome::EngineRejected { reason: RejectReason::StopPriceRefused, .. } => {
-            refusals::of_reached_stop(&app.state(), terms).map_or(Ok(()), Err)
+            refusals::of_reached_stop(&app.state(), &order.terms).map_or(Ok(()), Err)
         }
         _ => Ok(()),
     }
@@ -754,18 +755,38 @@ pub(super) fn find_order(app: &App, trader: Trader, id: OrderId) -> Result<Order
 /// The order that a request names.
 pub(super) async fn show(app: &App, trader: Trader, target: &Target) -> Result<Order, Problem> {
     let id = target.resolve(app, trader).await?;
-    find_order(app, trader, id)
+    let order = find_order(app, trader, id)?;
+    if !successors::may_have_one(&order) {
+        return Ok(order);
+    }
+    // This node may have applied the cancellation, and not yet the events that follow it.
+    catch_up_if_possible(app, trader).await?;
+    Ok(successors::joined(app, trader, id)?.unwrap_or(order))
 }
 
 /// Searches the history for a finished order that has been evicted from memory.
-fn find_finished(app: &App, trader: Trader, id: OrderId) -> Result<Option<FinishedOrder>, Problem> {
-    let log =
-        app.state().history.log::<FinishedOrder>(LogKey::Orders(crate::history::Owner::Key(trader.session)));
-    // An order's id is the sequence number of the command that placed it, so skip the orders that ended
-    // before that command.
-    let found = log
-        .partition_point(&|finished| { finished.ended_by }.0 >= id.0)
-        .and_then(|from| log.find_from(from, MAX_SEARCHED, &|finished| { finished.view.order } == id));
+pub(super) fn find_finished(
+    app: &App,
+    trader: Trader,
+    id: OrderId,
+) -> Result<Option<FinishedOrder>, Problem> {
+    let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(Owner::Key(trader.session)));
+    // Skip the orders that ended before this one was placed. An order's id is the sequence number of its command, but
+    // that of a successor comes from the number of its first event.
+    let from = if id.is_quote() {
+        let updates =
+            app.state().history.log::<OrderUpdate>(LogKey::OrderUpdates(Owner::Key(trader.session)));
+        updates
+            .partition_point(&|update| OrderId::of_quote(update.event) >= id)
+            .and_then(|first| updates.get(updates.skip_removed(first)))
+            .and_then(|first| {
+                log.partition_point(&|finished| first.is_some_and(|first| { finished.ended } >= { first.at }))
+            })
+    } else {
+        log.partition_point(&|finished| { finished.ended_by }.0 >= id.0)
+    };
+    let found =
+        from.and_then(|from| log.find_from(from, MAX_SEARCHED, &|finished| { finished.view.order } == id));
     found.map_err(|error| super::history_unavailable(&error))
 }
 

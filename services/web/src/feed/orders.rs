@@ -139,7 +139,7 @@ fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> Value {
         }
     }
     let order = |update: &&OrderUpdate, state: &ExchangeState| {
-        Order::new(&{ update.view }, update.entered_as, update.since, state)
+        Order::of_record(&{ update.view }, update.entered_as, update.since, state)
     };
     let fill = |update: &&OrderUpdate, state: &ExchangeState| {
         let fill = Fill::of_record(&update.execution, state);

@@ -11,6 +11,9 @@ mod checksums;
 mod gaps;
 mod kept;
 mod records;
+mod stored_terms;
+
+pub(crate) use stored_terms::StoredTerms;
 mod view;
 
 pub(crate) use checksums::{CheckedFile, Checksums, Damaged, DamagedFiles, move_file};

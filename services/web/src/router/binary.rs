@@ -9,7 +9,6 @@ use super::report::{LedgerReport, LedgerResult, ReportedBalance};
 use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
-use crate::stop_conditions::Condition;
 use client::{
     Answer, CancelOrder, Client, ConditionalOrder, ConditionalReplace, Config, Connector, Error,
     ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations,
@@ -18,14 +17,12 @@ use client::{
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::Price;
 use wire::attachment::TooOld;
 use wire::batch::{HistoryId, Operation};
 use wire::event::RejectReason;
 use wire::keys::ActsFor;
 use wire::stops::{StopLoss, Trail};
 use wire::terms::MassScope;
-use wire::terms::Terms;
 use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
 
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
@@ -198,19 +195,17 @@ fn message(
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) =
         (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
-    if let RequestKind::New(folded, _) | RequestKind::Replace(_, folded, ..) = kind
-        && let (terms, Some(condition)) = Condition::unfold(folded)
+    // Gateways of release 0.5.0 lack the messages with a list of attributes, so these conditions use their own.
+    if let RequestKind::New(order, _) | RequestKind::Replace(_, order, ..) = kind
+        && let named = order.attributes.restated()
+        && !named.is_empty()
     {
-        let (terms, stop_loss, trail) = match condition {
-            Condition::StopLoss(stop_loss) => (terms, stop_loss, Trail::default()),
-            Condition::Trail(trail) => (Terms { stop_price: Price(0), ..terms }, StopLoss::default(), trail),
-        };
-        let (terms, stop_loss_price, stop_loss_limit) = (terms.into(), stop_loss.stop_price, stop_loss.limit);
-        let (trail_ticks, trail_basis_points) = (trail.ticks, trail.basis_points);
+        let terms = order.requested().into();
+        let StopLoss { stop_price: stop_loss_price, limit: stop_loss_limit, .. } =
+            named.stop_loss().unwrap_or_default();
+        let Trail { ticks: trail_ticks, basis_points: trail_basis_points, .. } =
+            named.trail().unwrap_or_default();
         return Some(match kind {
-            RequestKind::Replace(order, ..) if stop_loss.is_triggered != 0 => {
-                ReplaceOrder { terms, order_id, on_behalf_of, request_id, original_id: text(order) }.into()
-            }
             RequestKind::Replace(order, ..) => ConditionalReplace {
                 terms,
                 order_id,
@@ -237,21 +232,25 @@ fn message(
         });
     }
     Some(match kind {
-        RequestKind::New(terms, _) => {
-            NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()
+        RequestKind::New(order, _) => {
+            NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, order.terms.into()) }.into()
         }
-        RequestKind::NewForAmount(terms, _, (amount, _)) => {
-            let terms = client::OrderTerms { quantity: wire::Qty(0), ..terms.into() };
+        RequestKind::NewForAmount(order, _, (amount, _)) => {
+            let terms = client::OrderTerms { quantity: wire::Qty(0), ..order.terms.into() };
             NewOrder { account, amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into()
         }
         RequestKind::Cancel(order) => {
             CancelOrder { instrument, side, order_id, on_behalf_of, request_id, original_id: text(order) }
                 .into()
         }
-        RequestKind::Replace(order, terms, ..) => {
-            ReplaceOrder { terms: terms.into(), order_id, on_behalf_of, request_id, original_id: text(order) }
-                .into()
+        RequestKind::Replace(order, terms, ..) => ReplaceOrder {
+            terms: terms.terms.into(),
+            order_id,
+            on_behalf_of,
+            request_id,
+            original_id: text(order),
         }
+        .into(),
         RequestKind::CancelAll(CancelScope::Idempotent) => {
             IdempotentMassCancel { instrument, on_behalf_of, request_id }.into()
         }

@@ -2,11 +2,11 @@
 
 use super::ledger::LedgerRequest;
 use crate::json::{Decimals, amount};
-use crate::stop_conditions::Condition;
+use crate::order_attributes::AttributedTerms;
 use fix::Fields;
 use fix::tags::{self, msg_type};
-use wire::stops::{StopLoss, Trail};
-use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce, Trading};
+use wire::attributes::ValueType;
+use wire::terms::{OrderType, PostOnly, Side, TimeInForce, Trading};
 use wire::{ClOrdId, InstrumentId, Money, Nanos, OrderId, Qty, Symbol};
 
 /// A request with its ClOrdID.
@@ -35,14 +35,14 @@ pub(crate) struct ExchangeRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestKind {
     /// NewOrderSingle (D).
-    New(Terms, Decimals),
+    New(AttributedTerms, Decimals),
     /// NewOrderSingle (D) with CashOrderQty (152) instead of a quantity. The tuple is the amount and its
     /// decimals.
-    NewForAmount(Terms, Decimals, (Money, u8)),
+    NewForAmount(AttributedTerms, Decimals, (Money, u8)),
     /// OrderCancelRequest (F) for the order with this ClOrdID.
     Cancel(ClOrdId),
     /// OrderCancelReplaceRequest (G) for the order with this ClOrdID, with its new terms and the active rules.
-    Replace(ClOrdId, Terms, Decimals, wire::Rules),
+    Replace(ClOrdId, AttributedTerms, Decimals, wire::Rules),
     /// OrderMassCancelRequest (q) for all open orders of the session, or for those of
     /// [`ExchangeRequest::symbol`].
     CancelAll(CancelScope),
@@ -124,21 +124,16 @@ impl ExchangeRequest {
             fields.timestamp(tags::TRANSACT_TIME, now);
         }
         match &self.kind {
-            RequestKind::New(terms, decimals) | RequestKind::Replace(_, terms, decimals, _) => {
-                fields.decimal(tags::ORDER_QTY, { terms.qty }.0, decimals.qty);
-                write_terms(fields, terms, *decimals);
-                // Without this tag the order would keep a limit that the change removes.
-                if matches!(self.kind, RequestKind::Replace(.., rules) if rules.keeps_unnamed_terms())
-                    && let Some(Condition::StopLoss(StopLoss {
-                        limit: wire::Price(0), is_triggered: 0, ..
-                    })) = Condition::of(terms)
-                {
-                    fields.u64(tags::STOP_LOSS_LIMIT_PX, 0);
-                }
+            RequestKind::New(order, decimals) | RequestKind::Replace(_, order, decimals, _) => {
+                fields.decimal(tags::ORDER_QTY, { order.terms.qty }.0, decimals.qty);
+                // Only since rules version 10 does a replace need a zero to remove a limit, and may it have one.
+                let has_zeros =
+                    matches!(self.kind, RequestKind::Replace(.., rules) if rules.keeps_unnamed_terms());
+                write_terms(fields, order, *decimals, has_zeros);
             }
             RequestKind::NewForAmount(terms, decimals, (money, digits)) => {
                 fields.str(tags::CASH_ORDER_QTY, &amount(money.0, *digits));
-                write_terms(fields, terms, *decimals);
+                write_terms(fields, terms, *decimals, false);
             }
             _ => {}
         }
@@ -146,20 +141,16 @@ impl ExchangeRequest {
 }
 
 /// Writes all terms but the quantity.
-fn write_terms(fields: &mut Fields<'_>, folded: &Terms, decimals: Decimals) {
-    let (terms, condition) = Condition::unfold(*folded);
-    match condition {
-        Some(Condition::StopLoss(StopLoss { stop_price, limit, is_triggered: 0 })) => {
-            fields.decimal(tags::STOP_LOSS_PX, stop_price.0, decimals.price);
-            if limit.0 != 0 {
-                fields.decimal(tags::STOP_LOSS_LIMIT_PX, limit.0, decimals.price);
-            }
+fn write_terms(fields: &mut Fields<'_>, order: &AttributedTerms, decimals: Decimals, has_zeros: bool) {
+    let terms = order.terms;
+    for (attribute, value) in order.attributes.restated().iter().filter(|(_, value)| has_zeros || *value != 0)
+    {
+        match (attribute.fix, attribute.value_type) {
+            (Some((tag, _)), ValueType::Price) => fields.decimal(tag, value, decimals.price),
+            (Some((tag, _)), ValueType::Count(_)) => fields.u64(tag, value.unsigned_abs()),
+            (Some((tag, _)), ValueType::Flag) => fields.char(tag, if value == 0 { 'N' } else { 'Y' }),
+            (None, _) => {}
         }
-        Some(Condition::Trail(Trail { ticks: 0, basis_points, .. })) => {
-            fields.u64(tags::TRAIL_BASIS_POINTS, basis_points.into());
-        }
-        Some(Condition::Trail(Trail { ticks, .. })) => fields.u64(tags::TRAIL_TICKS, ticks.into()),
-        _ => {}
     }
     let (order_type, priced, stops) = match terms.order_type {
         OrderType::Market => ('1', false, false),
@@ -171,7 +162,7 @@ fn write_terms(fields: &mut Fields<'_>, folded: &Terms, decimals: Decimals) {
     if priced {
         fields.decimal(tags::PRICE, { terms.price }.0, decimals.price);
     }
-    if stops && condition.is_none() {
+    if stops && order.attributes.trail().is_none() {
         fields.decimal(tags::STOP_PX, { terms.stop_price }.0, decimals.price);
     }
     let time_in_force = match terms.time_in_force {
@@ -202,6 +193,7 @@ fn write_terms(fields: &mut Fields<'_>, folded: &Terms, decimals: Decimals) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wire::terms::Terms;
     use wire::{InstrumentId, Price};
 
     fn written(kind: RequestKind) -> String {
@@ -227,7 +219,7 @@ mod tests {
         let terms = Terms::limit(InstrumentId(1), Side::Sell, Price(2_239_500), Qty(30));
         let decimals = Decimals { price: 4, qty: 0 };
         assert_eq!(
-            written(RequestKind::New(terms, decimals)),
+            written(RequestKind::New(terms.into(), decimals)),
             "11=mine|55=AMZN|54=2|60=19700101-00:00:00.000|38=30|40=2|44=223.9500|59=0|2964=0|"
         );
         let order = ClOrdId::new(b"theirs").expect("short");
@@ -242,8 +234,9 @@ mod tests {
         );
         let market =
             Terms { order_type: OrderType::Market, time_in_force: TimeInForce::ImmediateOrCancel, ..terms };
-        assert!(written(RequestKind::New(market, decimals)).ends_with("38=30|40=1|59=3|2964=0|"));
-        let parts = RequestKind::New(Terms { display: Qty(5), ..market }, Decimals { price: 4, qty: 2 });
+        assert!(written(RequestKind::New(market.into(), decimals)).ends_with("38=30|40=1|59=3|2964=0|"));
+        let parts =
+            RequestKind::New(Terms { display: Qty(5), ..market }.into(), Decimals { price: 4, qty: 2 });
         assert!(written(parts).ends_with("38=0.30|40=1|59=3|111=0.05|2964=0|"));
     }
 }

@@ -219,6 +219,9 @@ pub struct Extensions {
     /// Each participant's default self-trade prevention mode, for orders that specify none.
     #[cfg(feature = "exchange")]
     pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
+    /// `customers.self_trade`: the default self-trade prevention of customers when the exchange is founded.
+    #[cfg(feature = "exchange")]
+    pub customer_self_trade: Option<wire::terms::SelfTrade>,
     /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
     #[cfg(feature = "exchange")]
     pub markets: BTreeMap<wire::InstrumentId, wire::market::MarketTerms>,

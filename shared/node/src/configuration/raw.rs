@@ -57,6 +57,7 @@ pub(crate) struct File {
     pub(crate) faults: Faults,
     pub(crate) relay: Option<Relay>,
     pub(crate) calendar: Option<Spanned<Calendar>>,
+    pub(crate) customers: Option<Customers>,
     #[serde(default)]
     pub(crate) operators: Operators,
     #[serde(default)]

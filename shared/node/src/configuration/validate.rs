@@ -177,6 +177,8 @@ pub(super) fn configuration(
             webhooks: file.web.webhooks.as_ref().map(|path| source.resolve(path)),
             #[cfg(feature = "exchange")]
             self_trade: market.self_trade,
+            #[cfg(feature = "exchange")]
+            customer_self_trade: file.customers.as_ref().map(|customers| customers.self_trade.into()),
             schema,
             host_names,
             publishers,
@@ -206,6 +208,7 @@ fn check_application(
     }
     let of_exchange = [
         ("[calendar]", file.calendar.is_some()),
+        ("[customers]", file.customers.is_some()),
         ("[[currency]]", !file.currency.is_empty()),
         ("[[participant]]", !file.participant.is_empty()),
         ("[[account]]", !file.account.is_empty()),

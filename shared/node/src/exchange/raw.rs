@@ -37,6 +37,15 @@ pub(crate) struct Participant {
     pub(crate) self_trade: SelfTrade,
 }
 
+/// `[customers]`: the participants that are created through the administration API.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Customers {
+    /// Their self-trade prevention, as in `[[participant]]`. It is read when the exchange is founded. Afterwards
+    /// `POST /customers/terms` changes it.
+    pub(crate) self_trade: SelfTrade,
+}
+
 /// `[[account]]`
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -2,6 +2,7 @@
 
 pub(crate) mod administration;
 pub(crate) mod attachments;
+pub mod attributes;
 pub mod auction;
 pub mod batch;
 pub mod calendar;

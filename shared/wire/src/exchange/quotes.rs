@@ -29,7 +29,7 @@ impl OrderId {
         Self(FIRST_QUOTE + accepted.0)
     }
 
-    /// Whether this order id belongs to a quote.
+    /// Whether this order id belongs to a quote, or to the [successor](ClOrdId::of_successor) of a stop-loss.
     #[inline]
     #[must_use]
     pub const fn is_quote(self) -> bool {

@@ -4,7 +4,7 @@
 //! an ordinary limit order, or a stop order with its first stop price, and keeps a correct book.
 
 use crate::attachment::{Attachment, AttachmentKind, Attachments};
-use crate::event::Replaced;
+use crate::event::{EventData, OrderView, Replaced, Triggered};
 use crate::market::MarketTerms;
 use crate::terms::{MAX_PRICE, OrderType, Side, Terms};
 use crate::{ClOrdId, OrderId, Price};
@@ -177,12 +177,57 @@ impl Unnamed {
 crate::attachment::attachments! {
     /// The current stop price of a trailing stop. Attached to its `Triggered` event and its status reports.
     TrailedStop(Price);
+    /// Marks the cancellation of an order whose stop-loss has triggered, and whose
+    /// [successor](ClOrdId::of_successor) follows in the next events. The value is always 1. Since rules version 10.
+    Continued(u8);
+}
+
+/// The ClOrdID of a successor begins with this.
+const SUCCESSOR_PREFIX: &str = "~s";
+
+impl ClOrdId {
+    /// The ClOrdID of the stop order that continues `order` in an auction, after the stop-loss of `order` has triggered.
+    /// It is `~s` and the order id, which has at most 16 digits.
+    #[must_use]
+    pub fn of_successor(order: OrderId) -> Self {
+        let mut field = [0; Self::MAX];
+        field.iter_mut().zip(format!("{SUCCESSOR_PREFIX}{order}").bytes()).for_each(|(to, byte)| *to = byte);
+        zerocopy::transmute!(field)
+    }
+}
+
+impl OrderView {
+    /// The order that this one continues, if it is a [successor](ClOrdId::of_successor).
+    #[must_use]
+    pub fn predecessor(&self) -> Option<OrderId> {
+        let cl_ord_id = { self.order }.is_quote().then_some(self.cl_ord_id)?;
+        let digits = cl_ord_id.as_bytes().strip_prefix(SUCCESSOR_PREFIX.as_bytes())?;
+        str::from_utf8(digits).ok()?.parse().ok().map(OrderId)
+    }
+}
+
+impl EventData<'_> {
+    /// What the event means for its order. The engine reports a triggered stop-loss in two `Replaced` events. This
+    /// gives `None` for the first, and `Triggered` for the second, whose order has its new price. Other events are
+    /// unchanged.
+    #[must_use]
+    #[inline]
+    pub fn normalized(self) -> Option<Self> {
+        match self {
+            Self::Replaced(body) if body.precedes_trigger() => None,
+            Self::Replaced(body) if body.is_trigger() => {
+                let triggered = <Triggered as zerocopy::TryFromBytes>::try_ref_from_prefix(body.as_bytes());
+                Some(Self::Triggered(triggered.expect("both bodies begin with the order").0))
+            }
+            other => Some(other),
+        }
+    }
 }
 
 /// A stop-loss changes an order's price without a request from its owner. Readers of releases up to 0.4.0 accept
 /// a new price only in a `Replaced` event that also changes the client order id. The engine therefore reports
 /// the trigger in two such events: the first clears the id, and the second restores it with the new price.
-/// Clients get one report, which says that the order has triggered.
+/// [`EventData::normalized`] hides this from readers.
 impl Replaced {
     /// Whether this is the first event of a triggered stop-loss, which changes nothing that clients see.
     #[must_use]

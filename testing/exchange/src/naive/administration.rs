@@ -368,9 +368,8 @@ impl Model {
         let stopped = c.trading == Trading::Stopped;
         self.participants.insert(participant.0, stopped);
         if stopped {
-            for id in self.open_where(|o| o.participant == participant.0) {
-                self.cancel_resting(id, CancelReason::ParticipantStopped, ClOrdId::default());
-            }
+            let orders = self.open_where(|o| o.participant == participant.0);
+            self.cancel_without_result(&orders, CancelReason::ParticipantStopped);
         }
         self.announce(TradingChanged { participant, trading: c.trading, reserved: [0; 3], act: c.act });
         Ok(())
@@ -387,9 +386,8 @@ impl Model {
             self.unverified.insert(participant.0, verification);
         }
         if verification == Verification::Suspended {
-            for id in self.open_where(|o| o.participant == participant.0) {
-                self.cancel_resting(id, CancelReason::ParticipantStopped, ClOrdId::default());
-            }
+            let orders = self.open_where(|o| o.participant == participant.0);
+            self.cancel_without_result(&orders, CancelReason::ParticipantStopped);
         }
         self.announce_participant(participant, c.act)
     }
@@ -499,17 +497,35 @@ impl Model {
     }
 
     fn end_day(&mut self, c: &EndDay) -> Result<(), RejectReason> {
+        let is_ending = self.is_day_ending();
         self.report_slice(usize::MAX);
-        if self.rules >= 9 && self.attached.get().value::<wire::attachment::KeepPhases>().is_some() {
-            for id in
-                self.open_where(|o| o.ask.tif == wire::command::TimeInForce::Day || o.ask.is_immediate())
-            {
-                self.cancel_resting(id, CancelReason::Expired, ClOrdId::default());
-            }
-            self.instruments.values_mut().for_each(|known| known.prices.centre = known.reference);
-        } else {
-            self.close_day(c)?;
+        if is_ending {
+            return Ok(());
         }
+        if self.rules < 9 || self.attached.get().value::<wire::attachment::KeepPhases>().is_none() {
+            self.close_day(c)?;
+            self.begin_day(c.act);
+            return Ok(());
+        }
+        let expired =
+            self.open_where(|o| o.ask.tif == wire::command::TimeInForce::Day || o.ask.is_immediate());
+        if self.rules >= 10 {
+            let ended = |_| Some(DayEnded { act: c.act }.into());
+            self.cancel_many(&expired, CancelReason::Expired, (wire::SessionId(0), false), ended);
+        } else {
+            self.cancel_without_result(&expired, CancelReason::Expired);
+            self.end_open_day(c.act);
+        }
+        Ok(())
+    }
+
+    /// Ends the day of an exchange that stays open, once its day orders have expired.
+    pub(super) fn end_open_day(&mut self, act: wire::command::OperatorAction) {
+        self.instruments.values_mut().for_each(|known| known.prices.centre = known.reference);
+        self.begin_day(act);
+    }
+
+    fn begin_day(&mut self, act: wire::command::OperatorAction) {
         self.volumes.clear();
         self.mass_cancels.clear();
         if self.rules >= 7 {
@@ -528,11 +544,10 @@ impl Model {
         if self.rules >= 3 {
             self.begin_forgetting();
         }
-        self.announce(DayEnded { act: c.act });
+        self.announce(DayEnded { act });
         if self.rules >= 2 {
             self.day_began = self.now;
             self.announce(TradingDayBegan { since: wire::Nanos(self.now) });
         }
-        Ok(())
     }
 }

@@ -73,15 +73,26 @@ impl Model {
         true
     }
 
-    pub(super) fn change_phase(&mut self, instrument: InstrumentId, phase: Phase, act: OperatorAction) {
-        if matches!(phase, Phase::Continuous | Phase::Closed) {
-            self.report_pending(&self.open_where(|o| o.ask.instrument == instrument));
-        }
+    /// Sets the phase, and returns the one before.
+    pub(super) fn announce_phase(
+        &mut self,
+        instrument: InstrumentId,
+        phase: Phase,
+        act: OperatorAction,
+    ) -> Phase {
         self.report_unfunded(instrument);
         let known = self.instruments.get_mut(&instrument.0).expect("looked up");
         let before = known.terms.phase;
         (known.terms.phase, known.prices.call) = (phase, None);
         self.announce(PhaseChanged { instrument, phase, before, reserved: [0; 2], act });
+        before
+    }
+
+    pub(super) fn change_phase(&mut self, instrument: InstrumentId, phase: Phase, act: OperatorAction) {
+        if matches!(phase, Phase::Continuous | Phase::Closed) {
+            self.report_pending(&self.open_where(|o| o.ask.instrument == instrument));
+        }
+        let before = self.announce_phase(instrument, phase, act);
         if phase == Phase::Halted {
             self.pull_halted(instrument);
         }

@@ -6,7 +6,7 @@ use wire::command::{Checks, InstrumentTerms, Phase};
 use wire::event::{CancelReason, RejectReason};
 use wire::extra::{SetFeeTier, SetMarket};
 use wire::market::{BaseAsset, Delisted, Fees, Lot, TickBand};
-use wire::{AttachmentKind, ClOrdId, InstrumentId, Price};
+use wire::{AttachmentKind, InstrumentId, Price};
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
@@ -92,10 +92,11 @@ impl Model {
         let before = self.markets.get(&id.0).ok_or(RejectReason::UnknownInstrument)?.clone();
         let changed = |model: &Self| model.changed(model.instruments[&id.0].terms, before.clone());
         if changed(self).ok_or(RejectReason::OutOfRange)?.1.is_delisted {
-            for order in self.open_where(|o| o.ask.instrument == id) {
-                self.cancel_resting(order, CancelReason::Operator, ClOrdId::default());
-            }
-            if self.phase(id) != Phase::Closed {
+            let orders = self.open_where(|o| o.ask.instrument == id);
+            self.cancel_without_result(&orders, CancelReason::Operator);
+            if self.phase(id) != Phase::Closed && self.rules >= 10 {
+                self.announce_phase(id, Phase::Closed, c.act);
+            } else if self.phase(id) != Phase::Closed {
                 self.change_phase(id, Phase::Closed, c.act);
             }
         }

@@ -240,6 +240,7 @@ impl Model {
             ladder: LadderKind::Book,
             rank: 0,
             triggered: false,
+            at_market: None,
             condition: Condition::None,
         };
         order.show();

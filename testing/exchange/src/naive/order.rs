@@ -146,6 +146,8 @@ pub(super) struct Order {
     pub(super) rank: u64,
     /// It was a stop order.
     pub(super) triggered: bool,
+    /// While its stop-loss executes at the market under rules 10: the plain stop that it trades like.
+    pub(super) at_market: Option<Ask>,
     pub(super) condition: Condition,
 }
 

@@ -140,7 +140,7 @@ impl Model {
         let mut quotes: Vec<Order> = self
             .orders
             .iter()
-            .filter(|o| o.session == session && OrderId(o.id).is_quote())
+            .filter(|o| o.session == session && OrderId(o.id).is_quote() && o.ask.has_limit())
             .copied()
             .collect();
         quotes.sort_by_key(|quote| (quote.ask.instrument, quote.ask.side));
@@ -298,8 +298,12 @@ impl Model {
         for (filled, instrument) in std::mem::take(&mut self.to_pull) {
             let group =
                 instrument.and_then(|id| self.group(filled, id)).map(|group| group.instruments.clone());
-            let quoting: BTreeSet<_> =
-                self.orders.iter().filter(|o| OrderId(o.id).is_quote()).map(|o| o.session).collect();
+            let quoting: BTreeSet<_> = self
+                .orders
+                .iter()
+                .filter(|o| OrderId(o.id).is_quote() && o.ask.has_limit())
+                .map(|o| o.session)
+                .collect();
             let others: Vec<_> = quoting
                 .into_iter()
                 .filter(|other| *other != filled && self.market_maker(*other) == self.market_maker(filled))

@@ -51,7 +51,10 @@ impl Model {
             self.cancel_resting(*id, reason, ClOrdId::default());
         }
         if !is_sliced && !waits {
-            result.into_iter().for_each(|result| self.report(session, result));
+            match result {
+                Some(OwnedEvent::DayEnded(ended)) => self.end_open_day(ended.act),
+                _ => result.into_iter().for_each(|result| self.report(session, result)),
+            }
             return false;
         }
         let is_first = self.unreported.is_empty();
@@ -63,12 +66,32 @@ impl Model {
         true
     }
 
+    /// Cancels orders for a command without a result that waits: at once before rules 10, and then in slices.
+    pub(super) fn cancel_without_result(&mut self, selected: &[u64], reason: CancelReason) {
+        if self.rules >= 10 {
+            self.cancel_many(selected, reason, (SessionId(0), false), |_| None);
+        } else {
+            selected.iter().for_each(|id| self.cancel_resting(*id, reason, ClOrdId::default()));
+        }
+    }
+
+    /// Whether the end of the day waits for its orders to expire.
+    pub(super) fn is_day_ending(&self) -> bool {
+        self.unreported
+            .iter()
+            .any(|item| matches!(item, Unreported::End(_, _, Some(OwnedEvent::DayEnded(_)))))
+    }
+
     pub(super) fn report_slice(&mut self, mut len: usize) {
         while len > 0 && !self.unreported.is_empty() {
             match self.unreported[0] {
                 Unreported::Order(id, reason) => {
                     self.cancel_resting(id, reason, ClOrdId::default());
                     len -= 1;
+                }
+                Unreported::End(_, _, Some(OwnedEvent::DayEnded(ended))) => {
+                    self.unreported.remove(0);
+                    self.end_open_day(ended.act);
                 }
                 Unreported::End(session, agent, result) => {
                     self.unreported.remove(0);

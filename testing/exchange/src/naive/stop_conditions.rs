@@ -292,7 +292,10 @@ impl Model {
     pub(super) fn trigger_stop_loss(&mut self, mut order: Order, span: &mut Span) -> bool {
         let Some(stop) = order.stop_loss_ask() else { return false };
         self.report_crossed(&Ask { qty: order.leaves(), ..stop }, order.participant);
+        let is_like_stop = self.rules >= 10 && !stop.has_limit();
+        let is_continuous = self.phase(stop.instrument) == Phase::Continuous;
         let price = if stop.has_limit() { Some(stop.price) } else { self.worst_needed_price(&order, &stop) };
+        let price = price.filter(|_| is_continuous || !is_like_stop);
         let (no_id, reserved) = (ClOrdId::default(), [0; 4]);
         let view = OrderView { cl_ord_id: no_id, ..order.view() };
         self.report(order.session, Replaced { order: view, orig_cl_ord_id: order.cl_ord_id, reserved });
@@ -300,7 +303,11 @@ impl Model {
         (order.ask.price, order.funded_at, order.ask.post_only) = (order.limit, order.limit, false);
         order.condition = Condition::Spent;
         self.report(order.session, Replaced { order: order.view(), orig_cl_ord_id: no_id, reserved });
-        if price.is_none() {
+        if is_like_stop && !is_continuous {
+            self.continue_in_auction(&order, stop, false);
+        } else if is_like_stop && price.is_some() {
+            self.match_order(Order { at_market: Some(stop), ..order }, false, span);
+        } else if price.is_none() {
             self.report_cancelled(&order, CancelReason::NoLiquidity, no_id);
         } else if self.phase(stop.instrument) == Phase::Continuous {
             self.match_order(order, false, span);
@@ -314,11 +321,36 @@ impl Model {
         true
     }
 
+    /// Under rules 10: a triggered stop order takes the place of a stop-loss that would join an auction.
+    /// `has_matched` says whether the order has begun to match, and so has given up its funds.
+    pub(super) fn continue_in_auction(&mut self, order: &Order, stop: Ask, has_matched: bool) {
+        self.report_cancelled(order, CancelReason::NoLiquidity, ClOrdId::default());
+        let cl_ord_id = ClOrdId::of_successor(wire::OrderId(order.id));
+        if self.cl_ord_ids.contains_key(&(order.session, cl_ord_id)) {
+            return;
+        }
+        self.forget_ids();
+        while self.cl_ord_ids_left() == 0 {
+            self.forget_ids();
+        }
+        let ask = Ask { qty: order.leaves(), ..stop };
+        let id = wire::OrderId::of_quote(wire::Outbound(self.next_event())).0;
+        let (limit, condition) = (self.worst_price(&ask), Condition::None);
+        let mut successor =
+            Order { id, cl_ord_id, ask, limit, condition, at_market: None, cum: 0, notional: 0, ..*order };
+        successor.funded_at = self.funding_price(&successor, has_matched);
+        self.use_id(order.session, cl_ord_id, super::ClOrdIdUse::Open(id));
+        self.report(order.session, wire::event::Accepted { order: successor.view() });
+        let successor = self.trigger(successor);
+        self.join_book(successor);
+    }
+
     /// The worst price in the book that the order needs, may trade at, and can pay for.
     fn worst_needed_price(&self, order: &Order, stop: &Ask) -> Option<i64> {
         let at_market = Order { limit: self.worst_price(stop), ..*order };
         let can_pay = |price| {
             stop.side == Side::Sell
+                || self.rules >= 10
                 || self.checks(stop.instrument) != Checks::Funds
                 || self.required_funds(&Order { funded_at: price, ..*order })
                     <= self.available(order).max(self.required_funds(order))

@@ -105,7 +105,8 @@ impl Model {
     /// §3, 1 to 3. The order is in no list.
     pub(super) fn match_order(&mut self, mut order: Order, entry: bool, span: &mut Span) {
         let entry = entry || self.fault == Some(Fault::MinimumAfterReplace);
-        order.funded_at = self.funding_price(&order, true);
+        order.funded_at =
+            self.funding_price(&Order { ask: order.at_market.unwrap_or(order.ask), ..order }, true);
         let needs = if order.ask.tif == TimeInForce::FillOrKill {
             Some((order.leaves(), CancelReason::FillOrKill))
         } else if entry && order.ask.min > 0 {
@@ -135,6 +136,10 @@ impl Model {
                     }
                     return;
                 }
+                if let Some(stop) = order.at_market {
+                    self.continue_in_auction(&order, stop, true);
+                    return self.interrupt(stop.instrument);
+                }
                 let has_place = order.ask.kind != OrderType::Market || self.check_share(&order).is_ok();
                 self.rest_or_cancel(order, has_place && !order.ask.is_immediate());
                 return self.interrupt(order.ask.instrument);
@@ -153,7 +158,9 @@ impl Model {
                 return;
             }
         }
-        if order.leaves() > 0 {
+        if order.leaves() > 0 && order.at_market.is_some() {
+            self.report_cancelled(&order, CancelReason::NoLiquidity, ClOrdId::default());
+        } else if order.leaves() > 0 {
             self.rest_or_cancel(order, order.ask.has_limit() && !order.ask.is_immediate());
         }
     }

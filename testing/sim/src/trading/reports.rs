@@ -132,19 +132,17 @@ impl HistoryChecker {
         events.filter_map(move |bytes| {
             let event = Event::read(bytes).ok()?;
             let is_report = matches!(
-                event.data(),
-                Ok(EventData::Accepted(_)
+                event.data().ok()?.normalized()?,
+                EventData::Accepted(_)
                     | EventData::Rejected(_)
                     | EventData::Filled(_)
                     | EventData::Cancelled(_)
                     | EventData::Replaced(_)
                     | EventData::Triggered(_)
-                    | EventData::Restated(_))
+                    | EventData::Restated(_)
             );
             // The answer to its mass quote stands for such an event.
             let is_report = is_report && event.attachments().get(AttachmentKind::Requoted).is_none();
-            let is_report =
-                is_report && !matches!(event.data(), Ok(EventData::Replaced(e)) if e.precedes_trigger());
             (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)
         })
     }
@@ -191,7 +189,7 @@ impl HistoryChecker {
             ));
         };
         let event = Event::read(bytes).map_err(|error| broken("event", format_args!("{error}")))?;
-        let (kind, order, reported_name) = match event.data() {
+        let (kind, order, reported_name) = match event.data().map(|data| data.normalized().unwrap_or(data)) {
             Ok(
                 EventData::DoneReported(DoneReported { cl_ord_id, .. })
                 | EventData::StatusRejected(StatusRejected { asked: cl_ord_id, .. }),
@@ -205,7 +203,6 @@ impl HistoryChecker {
             Ok(EventData::Accepted(e)) => ('0', e.order, e.order.cl_ord_id),
             Ok(EventData::Rejected(e)) => ('8', e.order, e.order.cl_ord_id),
             Ok(EventData::Filled(e)) => ('F', e.order, e.order.cl_ord_id),
-            Ok(EventData::Replaced(e)) if e.is_trigger() => ('D', e.order, e.order.cl_ord_id),
             Ok(EventData::Replaced(e)) => ('5', e.order, e.order.cl_ord_id),
             Ok(EventData::Triggered(e)) => ('D', e.order, e.order.cl_ord_id),
             Ok(EventData::Restated(e)) => ('D', e.order, e.order.cl_ord_id),

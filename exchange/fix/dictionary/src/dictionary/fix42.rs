@@ -30,10 +30,6 @@ pub static FIX42: Dictionary = Dictionary {
         (5051, Format::Decimal),
         (5052, Format::Decimal),
         (5053, Format::Decimal),
-        (5054, Format::Decimal),
-        (5055, Format::Decimal),
-        (5056, Format::Count),
-        (5057, Format::Count),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -53,7 +49,7 @@ pub static FIX42: Dictionary = Dictionary {
         MessageRule {
             msg_type: "D",
             required: &[11, 21, 55, 54, 60, 40],
-            optional: &[38, 44, 99, 59, 126, 432, 18, 110, 111, 1, 152, 2964, 5054, 5055, 5056, 5057],
+            optional: with_attributes![38, 44, 99, 59, 126, 432, 18, 110, 111, 1, 152, 2964],
             ignored: &[ORDER, &[23, 81, 117, 140], INSTRUMENT],
             groups: ORDER_GROUPS,
         },
@@ -67,7 +63,7 @@ pub static FIX42: Dictionary = Dictionary {
         MessageRule {
             msg_type: "G",
             required: &[41, 11, 21, 55, 54, 60, 40],
-            optional: &[38, 44, 99, 59, 126, 432, 18, 110, 111, 37, 2964, 5054, 5055, 5056, 5057],
+            optional: with_attributes![38, 44, 99, 59, 126, 432, 18, 110, 111, 37, 2964],
             ignored: &[ORDER, &[1, 37, 66], INSTRUMENT],
             groups: ORDER_GROUPS,
         },
@@ -106,9 +102,9 @@ pub static FIX42: Dictionary = Dictionary {
         MessageRule::new(
             "8",
             &[37, 17, 20, 150, 39, 55, 54, 151, 14, 6],
-            &[
+            with_attributes![
                 11, 41, 19, 378, 1, 38, 40, 44, 99, 59, 126, 18, 110, 111, 32, 31, 60, 12, 13, 103, 58, 152,
-                47, 76, 109, 377, 439, 440, 5054, 5055, 5056, 5057,
+                47, 76, 109, 377, 439, 440
             ],
         ),
         MessageRule::new("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),

@@ -33,10 +33,6 @@ pub static FIX44: Dictionary = Dictionary {
         (5051, Format::Decimal),
         (5052, Format::Decimal),
         (5053, Format::Decimal),
-        (5054, Format::Decimal),
-        (5055, Format::Decimal),
-        (5056, Format::Count),
-        (5057, Format::Count),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -56,7 +52,7 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "D",
             required: &[11, 54, 60, 40],
-            optional: &[55, 38, 44, 99, 59, 126, 432, 18, 110, 111, 1, 152, 2964, 5054, 5055, 5056, 5057],
+            optional: with_attributes![55, 38, 44, 99, 59, 126, 432, 18, 110, 111, 1, 152, 2964],
             ignored: &[
                 ORDER,
                 &[23, 81, 117, 121, 120, 140, 377, 528, 529, 582, 589, 590, 591],
@@ -90,7 +86,7 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "G",
             required: &[41, 11, 54, 60, 40],
-            optional: &[55, 38, 44, 99, 59, 126, 432, 18, 110, 111, 37, 2964, 5054, 5055, 5056, 5057],
+            optional: with_attributes![55, 38, 44, 99, 59, 126, 432, 18, 110, 111, 37, 2964],
             ignored: &[
                 ORDER,
                 &[1, 37, 66, 121, 120, 377, 528, 529, 582, 586, 589, 590, 591],
@@ -152,10 +148,9 @@ pub static FIX44: Dictionary = Dictionary {
             ..MessageRule::new(
                 "8",
                 &[37, 17, 150, 39, 54, 151, 14, 6],
-                &[
+                with_attributes![
                     11, 41, 19, 378, 1, 55, 38, 40, 44, 99, 59, 126, 18, 110, 111, 32, 31, 60, 12, 13, 527,
-                    851, 103, 58, 790, 584, 911, 912, 797, 152, 377, 526, 528, 529, 581, 582, 583, 5054,
-                    5055, 5056, 5057,
+                    851, 103, 58, 790, 584, 911, 912, 797, 152, 377, 526, 528, 529, 581, 582, 583
                 ],
             )
         },

@@ -133,9 +133,8 @@ fn acted_for(header: &EventHeader) -> SessionId {
 fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport> {
     let of = |kind, order: &OrderView, request| order_report(event, kind, order, request);
     let none = ClOrdId::default();
-    Some(match *data {
+    Some(match data.normalized()? {
         EventData::Accepted(body) => of(ExecutionKind::Accepted, &body.order, body.order.cl_ord_id),
-        EventData::Replaced(body) if body.is_trigger() => of(ExecutionKind::Triggered, &body.order, none),
         EventData::Replaced(body) => of(ExecutionKind::Replaced, &body.order, body.order.cl_ord_id),
         EventData::Triggered(body) => of(ExecutionKind::Triggered, &body.order, none),
         EventData::Restated(body) => of(ExecutionKind::Restated, &body.order, none),

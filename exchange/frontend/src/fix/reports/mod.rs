@@ -4,6 +4,7 @@
 //! A report is built only from its event and reference data, and its ExecID derives from the log. Gateways
 //! therefore store no orders, and any gateway can rebuild a report with the same ExecID.
 
+mod attributes;
 mod codes;
 mod dialect;
 mod ledger;
@@ -11,7 +12,6 @@ mod quotes;
 mod reference_data;
 mod rejections;
 mod status;
-mod stop_conditions;
 #[cfg(test)]
 mod tests;
 
@@ -66,11 +66,8 @@ pub(crate) fn report<O: Outbox>(
     event: &Event<'_>,
     context: ReportContext<'_>,
 ) -> Result<bool, FrameError> {
-    let (data, extension) = (event.data()?, event.extension());
-    let attached = event.attachments();
-    if is_unreported(event) {
-        return Ok(false);
-    }
+    let (extension, attached) = (event.extension(), event.attachments());
+    let Some(data) = event.data()?.normalized().filter(|_| !is_unreported(event)) else { return Ok(false) };
     let report = Report { header: event.header(), extension, attached, context, dialect: Dialect::of(fix) };
     Ok(report.send(fix, now, &data))
 }
@@ -80,7 +77,7 @@ pub(crate) fn report<O: Outbox>(
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
     // The event that precedes the trigger of a stop-loss exists only for followers of earlier releases.
-    if event.body().is_some_and(Replaced::precedes_trigger) {
+    if event.body().is_some_and(|body| EventData::Replaced(body).normalized().is_none()) {
         return true;
     }
     // Two more kinds are suppressed. The first only records in the log the rejections that the gateway has already
@@ -117,7 +114,11 @@ impl Report<'_> {
         match *data {
             EventData::Accepted(accepted) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| {
-                    report.order(f, ReportKind::Accepted, &accepted.order, |_| {});
+                    report.order(f, ReportKind::Accepted, &accepted.order, |f| {
+                        if let Some(order) = accepted.order.predecessor() {
+                            f.text(tags::TEXT, format_args!("continues order {order} at the market"));
+                        }
+                    });
                 });
             }
             EventData::Rejected(rejected) => {
@@ -128,9 +129,6 @@ impl Report<'_> {
             }
             EventData::Cancelled(cancelled) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.cancelled(f, cancelled));
-            }
-            EventData::Replaced(replaced) if replaced.is_trigger() => {
-                report.triggered(fix, now, &replaced.order);
             }
             EventData::Replaced(replaced) => {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| report.replaced(f, replaced));
@@ -287,8 +285,8 @@ impl Report<'_> {
         if self.attached.is_empty() {
             self.terms(f, &terms, decimals);
         } else {
-            self.terms(f, &stop_conditions::with_current_stop(terms, self.attached), decimals);
-            stop_conditions::write(f, self.attached, decimals, kind, self.header.copied().is_some());
+            self.terms(f, &attributes::with_current_stop(terms, self.attached), decimals);
+            attributes::write(f, self.attached, decimals, kind, self.header.copied().is_some());
         }
         if let Some(Amount(amount)) = self.attached.value()
             && let Some(instrument) = self.context.instruments.get(terms.instrument)
@@ -486,6 +484,8 @@ impl Report<'_> {
         };
         if let Some(PullCause { reason, .. }) = self.attached.value() {
             if reason == PullReason::Halt { "the instrument is halted" } else { "market-maker protection" }
+        } else if self.attached.get(AttachmentKind::Continued).is_some() {
+            "the stop-loss has triggered: a new order, whose ClOrdID is ~s and this OrderID, takes the rest to the auction"
         } else if cancelled.reason == CancelReason::NoLiquidity && terms.side == Side::Buy && pays() {
             "market order: no more counterparties, or no more money to pay them"
         } else {

@@ -61,9 +61,11 @@ pub(crate) fn read_fast_path(
             let orig_cl_ord_id = key(order.orig_cl_ord_id)?;
             let mut terms = terms()?;
             if instruments.rules.keeps_unnamed_terms() {
-                super::stop_conditions::mark_unnamed(&mut terms, |tag| {
-                    tag == fix::tags::TIME_IN_FORCE && !order.time_in_force.is_empty()
-                });
+                super::attributes::mark_unnamed(
+                    &mut terms,
+                    &wire::attributes::OrderAttributes::default(),
+                    |tag| tag == fix::tags::TIME_IN_FORCE && !order.time_in_force.is_empty(),
+                );
             }
             Request::Replace(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
         }

@@ -6,13 +6,13 @@
 //! of any existing order with that id, which only the engine knows.
 
 mod attachments;
+mod attributes;
 mod fast_path;
 mod ledger;
 mod mass;
 mod order;
 mod quotes;
 mod reference_data;
-mod stop_conditions;
 
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
 use calendar::TradingCalendar;
@@ -416,7 +416,7 @@ fn new_order(
     if let Some(amount) = order::read_amount(message, instruments.get(terms.instrument))?.map_err(rejected)? {
         attached.add(&amount);
     }
-    stop_conditions::read(message, &terms, instruments, attached)?.map_err(rejected)?;
+    attributes::read(message, &terms, instruments, attached)?.map_err(rejected)?;
     Ok(NewOrder { session, client_seq, terms, cl_ord_id, account })
 }
 
@@ -463,9 +463,9 @@ fn replace(
     };
     let side = read_side(message, instruments.rules)?.map_err(rejected)?;
     let mut terms = order::read_terms(message, side, context)?.map_err(rejected)?;
-    stop_conditions::read(message, &terms, instruments, attached)?.map_err(rejected)?;
+    let named = attributes::read(message, &terms, instruments, attached)?.map_err(rejected)?;
     if instruments.rules.keeps_unnamed_terms() {
-        stop_conditions::mark_unnamed(&mut terms, |tag| message.get(tag).is_some());
+        attributes::mark_unnamed(&mut terms, &named, |tag| message.get(tag).is_some());
     }
     Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
 }

@@ -4,7 +4,7 @@
 //! instruction would make the order behave differently than the client intends. Purely descriptive fields are
 //! ignored. Prices and quantities are converted exactly and never rounded.
 
-use super::{OrderProblem, read_instrument, stop_conditions};
+use super::{OrderProblem, attributes, read_instrument};
 use crate::exchange::reference_data::{Instrument, Instruments};
 use calendar::{TradingCalendar, good_till_expiry};
 use fix::decimal::{self, DecimalError};
@@ -35,7 +35,7 @@ pub(super) fn read_terms(
         Ok(kind) => kind,
         Err(problem) => return Ok(Err(problem)),
     };
-    let keeps_unnamed = stop_conditions::keeps_unnamed(message, instruments.rules);
+    let keeps_unnamed = attributes::keeps_unnamed(message, instruments.rules);
     let expire = match time_in_force {
         TimeInForce::GoodTillDate => match read_expiry(message, calendar)? {
             Some(expire) => expire,
@@ -71,7 +71,7 @@ pub(super) fn read_terms(
         };
         let stop_price = match order_type {
             OrderType::Market | OrderType::Limit => Price(0),
-            _ if stop_conditions::is_trailing(message) => Price(0),
+            _ if attributes::is_trailing(message) => Price(0),
             // The order may be a trailing stop. The engine rejects any other.
             OrderType::Stop if keeps_unnamed && message.get(tags::STOP_PX).is_none() => Price(0),
             OrderType::Stop | OrderType::StopLimit => fields.price(&STOP_PRICE)?,
@@ -132,7 +132,7 @@ fn read_order_type(message: &Message<'_>) -> Result<Result<OrderType, OrderProbl
 
 fn read_time_in_force(message: &Message<'_>) -> Result<Result<TimeInForce, OrderProblem>, FieldError> {
     Ok(Ok(match message.optional(tags::TIME_IN_FORCE, |m, tag| m.char(tag))? {
-        None if stop_conditions::has_condition(message) => TimeInForce::GoodTillCancel,
+        None if attributes::has_condition(message) => TimeInForce::GoodTillCancel,
         None | Some('0') => TimeInForce::Day,
         Some('1') => TimeInForce::GoodTillCancel,
         Some('2') => TimeInForce::AtTheOpen,
@@ -240,33 +240,39 @@ pub(super) struct NumberField {
 
 const QUANTITY: NumberField = NumberField {
     tag: tags::ORDER_QTY,
-    name: "OrderQty(38)",
+    name: "OrderQty",
     too_large: RejectReason::QuantityTooLarge,
     too_fine: RejectReason::OffLot,
     missing: RejectReason::ZeroQuantity,
 };
 const DISPLAY: NumberField = NumberField {
     tag: tags::MAX_FLOOR,
-    name: "MaxFloor(111)",
+    name: "MaxFloor",
     too_large: RejectReason::DisplayRefused,
     too_fine: RejectReason::DisplayRefused,
     missing: RejectReason::DisplayRefused,
 };
 const MINIMUM: NumberField = NumberField {
     tag: tags::MIN_QTY,
-    name: "MinQty(110)",
+    name: "MinQty",
     too_large: RejectReason::MinimumRefused,
     too_fine: RejectReason::MinimumRefused,
     missing: RejectReason::MinimumRefused,
 };
 const PRICE: NumberField = NumberField {
     tag: tags::PRICE,
-    name: "Price(44)",
+    name: "Price",
     too_large: RejectReason::PriceTooLarge,
     too_fine: RejectReason::OffTick,
     missing: RejectReason::PriceNotPositive,
 };
-const STOP_PRICE: NumberField = NumberField::of_stop(tags::STOP_PX, "StopPx(99)");
+const STOP_PRICE: NumberField = NumberField::of_stop(tags::STOP_PX, "StopPx");
+
+impl std::fmt::Display for NumberField {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}({})", self.name, self.tag)
+    }
+}
 
 impl NumberField {
     pub(super) const fn of_stop(tag: u32, name: &'static str) -> Self {
@@ -286,23 +292,22 @@ impl NumberReader<'_> {
     /// too large value rejects the order.
     fn scaled(&self, field: &NumberField, decimals: u8) -> Result<i64, NumberError> {
         let Some(text) = self.message.get(field.tag) else {
-            let text = format!("{} is missing: this kind of order needs it", field.name);
+            let text = format!("{field} is missing: this kind of order needs it");
             return Err(NumberError::Order((field.missing, text)));
         };
         match decimal::parse_scaled(text, decimals) {
             Ok(value) => Ok(value),
             Err(DecimalError::Junk) => Ok(self.message.decimal(field.tag, decimals)?),
             Err(DecimalError::Overflow) => {
-                Err(NumberError::Order((field.too_large, format!("{} is too large", field.name))))
+                Err(NumberError::Order((field.too_large, format!("{field} is too large"))))
             }
             Err(DecimalError::TooManyDecimals) if decimals == 0 => {
-                Err(NumberError::Order((field.too_fine, format!("{} must be a whole number", field.name))))
+                Err(NumberError::Order((field.too_fine, format!("{field} must be a whole number"))))
             }
             Err(DecimalError::TooManyDecimals) => Err(NumberError::Order((
                 field.too_fine,
                 format!(
-                    "{}={} has more than the {decimals} decimals of {}",
-                    field.name,
+                    "{field}={} has more than the {decimals} decimals of {}",
                     Printable(text),
                     self.instrument.symbol
                 ),

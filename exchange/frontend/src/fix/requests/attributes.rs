@@ -1,0 +1,91 @@
+//! Parses an order's [optional attributes](wire::attributes), and marks what a replace leaves unnamed.
+
+use super::OrderProblem;
+use super::order::{NumberError, NumberField, NumberReader};
+use crate::exchange::reference_data::Instruments;
+use fix::{FieldError, Message, tags};
+use wire::attributes::{self, Attribute, OrderAttributes, Purpose, ValueType};
+use wire::command::Terms;
+use wire::event::RejectReason;
+use wire::stops::Unnamed;
+use wire::{AttachmentBuffer, Rules};
+
+fn has_any(message: &Message<'_>, attributes: [&Attribute; 2]) -> bool {
+    attributes.iter().filter_map(|attribute| attribute.fix).any(|(tag, _)| message.get(tag).is_some())
+}
+
+pub(super) fn is_trailing(message: &Message<'_>) -> bool {
+    has_any(message, [attributes::TRAILING_TICKS, attributes::TRAILING_BASIS_POINTS])
+}
+
+/// Whether the order has a stop-loss, or trails.
+pub(super) fn has_condition(message: &Message<'_>) -> bool {
+    is_trailing(message) || has_any(message, [attributes::STOP_LOSS_PRICE, attributes::STOP_LOSS_LIMIT])
+}
+
+fn is_replace(message: &Message<'_>) -> bool {
+    message.msg_type() == b"G"
+}
+
+/// Whether this is a replace, for which the engine fills in the order's own terms where it names none.
+pub(super) fn keeps_unnamed(message: &Message<'_>, rules: Rules) -> bool {
+    is_replace(message) && rules.keeps_unnamed_terms()
+}
+
+/// Marks the terms whose tags a replace lacks, and the attributes that are not among `named`.
+#[inline]
+pub(super) fn mark_unnamed(terms: &mut Terms, named: &OrderAttributes, has_tag: impl Fn(u32) -> bool) {
+    for (tag, term) in [
+        (tags::TIME_IN_FORCE, Unnamed::TIME_IN_FORCE),
+        (tags::EXEC_INST, Unnamed::POST_ONLY),
+        (tags::SELF_MATCH_PREVENTION_INSTRUCTION, Unnamed::SELF_TRADE),
+    ] {
+        if !has_tag(tag) {
+            term.add_to(terms);
+        }
+    }
+    named.mark_unnamed(terms);
+}
+
+/// Attaches the attributes of an order with these terms, and returns them.
+pub(super) fn read(
+    message: &Message<'_>,
+    terms: &Terms,
+    instruments: &Instruments,
+    attached: &mut AttachmentBuffer,
+) -> Result<Result<OrderAttributes, OrderProblem>, FieldError> {
+    let mut named = OrderAttributes::default();
+    let Some(instrument) = instruments.get(terms.instrument) else { return Ok(Ok(named)) };
+    for attribute in Attribute::of_requests() {
+        let Some((tag, name)) = attribute.fix.filter(|(tag, _)| message.get(*tag).is_some()) else {
+            continue;
+        };
+        let value = match attribute.value_type {
+            ValueType::Price => {
+                match (NumberReader { message, instrument }).price(&NumberField::of_stop(tag, name)) {
+                    Ok(price) => price.0,
+                    Err(NumberError::Field(error)) => return Err(error),
+                    Err(NumberError::Order(problem)) => return Ok(Err(problem)),
+                }
+            }
+            ValueType::Count(_) => i64::try_from(message.u64(tag)?).unwrap_or(i64::MAX),
+            ValueType::Flag => message.bool(tag)?.into(),
+        };
+        named.set(attribute, value);
+    }
+    let unsupported = |text: String| Ok(Err((RejectReason::UnsupportedOrder, text)));
+    let purpose = if is_replace(message) { Purpose::Replace } else { Purpose::New };
+    let name = |attribute: &Attribute| match attribute.fix {
+        Some((tag, name)) => format!("{name}({tag})"),
+        None => attribute.name.to_owned(),
+    };
+    if let Err(error) = named.check(terms.order_type, purpose, instruments.rules, name) {
+        return unsupported(error.text);
+    }
+    // A replace may repeat the StopPx of the order's report, which moves nothing.
+    if purpose == Purpose::New && named.trail().is_some() && message.get(tags::STOP_PX).is_some() {
+        return unsupported("a trailing stop has no StopPx(99) of its own: leave it out".to_owned());
+    }
+    named.attach(attached);
+    Ok(Ok(named))
+}

@@ -4,12 +4,16 @@
 //! |---|---|
 //! | [`client`] | sends requests, with or without TLS, within time and size limits |
 //! | [`server`] | accepts connections, with or without TLS, and limits their number and the header size |
+//! | [`monitoring`] | request metrics, request ids and the access log |
+//! | [`openapi`] | adapts OpenAPI documents to client generators |
 //! | [`problem`] | errors as `application/problem+json` (RFC 9457) |
 //! | [`webhooks`] | Standard Webhooks: signs requests and validates receivers' URLs |
 
 #![forbid(unsafe_code)]
 
 pub mod client;
+pub mod monitoring;
+pub mod openapi;
 pub mod problem;
 mod problem_stream;
 pub mod server;

@@ -66,6 +66,19 @@ impl Signer {
     }
 }
 
+/// The headers of a webhook, as the parameters of an OpenAPI operation.
+#[must_use]
+pub fn header_parameters() -> serde_json::Value {
+    let header = |name: &str, description: &str| serde_json::json!({"name": name, "in": "header", "required": true, "schema": {"type": "string"}, "description": description});
+    let signature = "`v1,` and the Base64 HMAC-SHA256 of `ID.TIMESTAMP.BODY`, as in Standard Webhooks. \
+        While a secret is rotated there are two, separated by a space.";
+    serde_json::json!([
+        header("webhook-id", "The same in every attempt: use it to ignore duplicates."),
+        header("webhook-timestamp", "The time of this attempt, in Unix seconds."),
+        header("webhook-signature", signature),
+    ])
+}
+
 /// Validates a receiver's URL without using the network. A loopback URL needs `allows_loopback`, and any
 /// other must use HTTPS.
 ///

@@ -15,8 +15,6 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 NOTICE = "Written by clients/generate.py. Do not edit."
-# Only coordinators use these.
-INTERNAL = ("/v1/wallet/links/", "/v1/wallet/sent")
 
 PYTHON = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Any]"}
 PYTHON |= {"array": "list[{}]", "enum": "Literal[{}]", "between": ", "}
@@ -41,18 +39,24 @@ def type_of(schema, words):
 def is_decimal(schema):
     """Whether a field holds an exact decimal, or lists of them."""
     items = schema.get("items") or schema.get("prefixItems", [None])[0]
-    return schema.get("format") == "decimal" or bool(items and is_decimal(items))
+    return "x-decimal" in schema or bool(items and is_decimal(items))
 
 
 class Document:
     def __init__(self, document):
+        # The document is adapted to outside generators. Our clients keep their released names, and can express unions.
+        document = json.loads(re.sub(r'(?<=["/])([A-Z]\w*)Input(?=")', r"New\1", json.dumps(document)))
         self.schemas = document["components"]["schemas"]
+        for name, schema in self.schemas.items():
+            if "x-one-of" in schema:
+                self.schemas[name] = {"description": about(schema), "oneOf": schema["x-one-of"]}
+        self.schemas["Time"]["type"] = ["integer", "string"]
         added = {"type": "string", "description": "The client adds this if an outcome is unknown. Pass it to your own retry or lookup."}
         self.schemas["BatchResults"]["properties"]["firstAttemptDay"] = added
-        paths = [(path, methods) for path, methods in document["paths"].items() if not path.startswith(INTERNAL)]
+        paths = [(path, methods) for path, methods in document["paths"].items() if not any("x-internal" in it for it in methods.values())]
         self.calls = [Call(path, method, operation) for path, methods in paths for method, operation in methods.items()]
         self.inputs = self.reached([call.body for call in self.calls])
-        self.names = sorted(self.reached(paths))
+        self.names = sorted(self.reached([paths, document["webhooks"]]))
 
     def reached(self, start):
         """The names of the schemas that this refers to, however indirectly."""
@@ -79,9 +83,9 @@ class Call:
         parameters = [it for it in operation.get("parameters", []) if it["name"] != "format"]
         # Results have `seq` as a number, which a program must be able to pass on as it is.
         parameters = [it | {"schema": {"type": ["integer", "string"]}} if it["name"] in ("seq", "min_seq") else it for it in parameters]
-        self.in_path, self.query, self.has_key = ([it for it in parameters if it["in"] == place] for place in ("path", "query", "header"))
-        # The document does not list the header First-Attempt-Day, which these calls accept.
-        self.takes_day = path.startswith("/v1/order") and (bool(self.has_key) or self.name in ("batchOrders", "getOrderByClientOrderId"))
+        self.in_path, self.query = ([it for it in parameters if it["in"] == place] for place in ("path", "query"))
+        self.has_key = [it for it in parameters if it["name"] == "Idempotency-Key"]
+        self.takes_day = any(it["name"] == "First-Attempt-Day" for it in parameters)
         body = operation.get("requestBody")
         self.body = body and body["content"]["application/json"]["schema"]
         self.needs_body = body and body.get("required")

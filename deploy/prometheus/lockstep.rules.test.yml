@@ -370,7 +370,7 @@ tests:
           - {labels: '{alertname="LockstepHistoryLost", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepClientsUnserved", cluster="bad"}', value: 1}
 
-  - name: reloads, operators, snapshots and timers fail in one cluster of two
+  - name: reloads, operators, snapshots, timers and webhooks fail in one cluster of two
     interval: 1m
     input_series:
       - {series: 'lockstep_reload_failing{cluster="bad", node="gateway-1"}', values: '0 1x4'}
@@ -383,6 +383,8 @@ tests:
       - {series: 'lockstep_engine_snapshot_failing{cluster="good", node="engine-1"}', values: '0x5'}
       - {series: 'lockstep_engine_lost_timers_total{cluster="bad", node="engine-1"}', values: '0 1x4'}
       - {series: 'lockstep_engine_lost_timers_total{cluster="good", node="engine-1"}', values: '3x5'}
+      - {series: 'lockstep_webhook_backlog_age_seconds{cluster="bad", node="web-1", webhook="books"}', values: '250+60x5'}
+      - {series: 'lockstep_webhook_backlog_age_seconds{cluster="good", node="web-1", webhook="books"}', values: '0 60 120 180 0'}
     promql_expr_test:
       - expr: 'group by (alertname, cluster) (ALERTS{alertstate="firing", cluster!=""})'
         eval_time: 3m
@@ -392,3 +394,4 @@ tests:
           - {labels: '{alertname="LockstepAttemptsDenied", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepSnapshotFailing", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepTimersLost", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepWebhookBacklog", cluster="bad"}', value: 1}

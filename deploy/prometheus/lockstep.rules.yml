@@ -454,6 +454,17 @@ groups:
           description: "Nothing was executed. Its log describes the attempt."
           runbook: "docs/reference/runbook.md#operators-or-secrets-need-attention"
 
+  - name: lockstep-web
+    rules:
+      - alert: LockstepWebhookBacklog
+        expr: lockstep_webhook_backlog_age_seconds > 300
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }}: messages for the webhook {{ $labels.webhook }} have waited for {{ $value | humanizeDuration }}"
+          description: "Nothing is lost, but all later messages wait. The node's log says why the receiver fails."
+          runbook: "docs/reference/runbook.md#a-follower-fails"
+
   - name: lockstep-clocks
     rules:
       - alert: LockstepClockOffset

@@ -63,7 +63,7 @@ def fetch(lockstep):
 
 
 def alternatives(schema):
-    return [each for key in ["oneOf", "anyOf", "allOf"] for each in schema.get(key, []) if each.get("type") != "null"]
+    return [each for key in ["oneOf", "x-one-of", "anyOf", "allOf"] for each in schema.get(key, []) if each.get("type") != "null"]
 
 
 def kind(schema):
@@ -94,7 +94,7 @@ def fields(schema):
 
 def schema_section(name, schema):
     parts = schema.get("allOf", [schema])
-    body = "".join(fields(part) if part.get("properties") else f"{'All of ' if len(parts) > 1 else ''}{kind(part)}\n\n" for part in parts)
+    body = "".join(fields(part) if part.get("properties") and "x-one-of" not in part else f"{'All of ' if len(parts) > 1 else ''}{kind(part)}\n\n" for part in parts)
     return f"### {name}\n\n{schema.get('description', '')}\n\n{body}"
 
 

@@ -70,7 +70,7 @@ def metrics():
         for prefix in re.findall(r'format!\("(lockstep_\w+_)\{name\}"\)', text):
             text = re.sub(rf'\(\s*"(\w+)",(?=\s*{STRING},\s*&)', rf'("{prefix}\1",', text)
         is_payments = path.match("payments/src/health.rs")
-        name = r'(?:gauge|counter)\(\s*"(\w+)"' if is_payments else r'"((?:lockstep|process)_\w+)"'
+        name = r'(?:gauge|counter|register)\(\s*"(?:payments_)?(\w+)"' if is_payments else r'"((?:lockstep|process)_\w+)"'
         for match in re.finditer(rf"{name},\s*(?:{STRING}|help)", text):
             described = match[2] or re.findall(rf"let help =\s*{STRING}", text[: match.start()])[-1]
             found[("payments_" if is_payments else "") + match[1]] = unescape(described).rstrip(".") + "."

@@ -3,9 +3,9 @@
 from decimal import Decimal
 from typing import Any, Literal, Required, TypeAlias, TypedDict
 
-from .types import Bar, Fill, Order, PostingView, Ticker, Trade
+from .types import AccountChange, Bar, Fill, Order, PostingView, Ticker, Trade
 
-Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings"]
+Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings", "accounts"]
 
 
 class Message(TypedDict, total=False):
@@ -26,3 +26,4 @@ class Message(TypedDict, total=False):
     orders: list[Order]
     executions: list[Fill]
     postings: list[PostingView]
+    changes: list[AccountChange]

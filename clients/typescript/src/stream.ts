@@ -4,7 +4,7 @@ import { Connection } from './connection.js';
 import { LockstepError, Rejected, StreamGap, Unavailable } from './errors.js';
 import { backoff, onAbort, sleep } from './platform.js';
 import type { Transport } from './transport.js';
-import type { Bar, Book, CallReason, Fill, Order, Phase, PostingView, Problem, Ticker, Trade } from './types.js';
+import type { AccountChange, Bar, Book, CallReason, Fill, Order, Phase, PostingView, Problem, Ticker, Trade } from './types.js';
 
 const POLL_INTERVAL = 200;
 
@@ -16,6 +16,7 @@ interface Contents {
   candles: { symbol: string; candles: Bar[] };
   orders: { orders: Order[]; executions: Fill[] };
   postings: { postings: PostingView[] };
+  accounts: { changes: AccountChange[] };
 }
 
 export type Channel = keyof Contents;
@@ -121,7 +122,7 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
 
   /** The messages of one connection. */
   private async *receive(address: string): AsyncGenerator<Message<C>, void> {
-    const token = ['orders', 'postings'].includes(this.channel) ? this.client.token : undefined;
+    const token = ['orders', 'postings', 'accounts'].includes(this.channel) ? this.client.token : undefined;
     let position = this.seq;
     const request = { ...this.options, signal: undefined, subscribe: this.channel, token, after: position, history: this.history };
     const connection = new Connection<Message<C> & Records & { error?: Problem }>(this.client, address, request, () => (this.failures = 0));

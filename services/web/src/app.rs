@@ -1,8 +1,8 @@
 //! The state that all request handlers share.
 
 use crate::answered::AnsweredOrders;
-use crate::api::RequestQueue;
 use crate::api::wallet::probes::Probes;
+use crate::api::{BatchParsers, RequestQueue};
 use crate::deadlines::Deadlines;
 use crate::feed::Channels;
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
@@ -12,6 +12,7 @@ use crate::router::OrderRouter;
 use crate::state::ExchangeState;
 use cluster::Status;
 use follower::Progress;
+use http_common::monitoring::RequestMonitor;
 use node::configuration::Web;
 use node::{Clock, Configuration};
 use std::collections::BTreeMap;
@@ -51,6 +52,8 @@ pub(crate) struct App {
     pub(crate) cl_ord_ids: ClOrdIdGenerator,
     pub(crate) hashed_keys: Arc<HashedKeys>,
     pub(crate) nodes: Arc<Nodes>,
+    pub(crate) monitor: RequestMonitor,
+    pub(crate) batch_parsers: BatchParsers,
 }
 
 /// The last status message of each node.

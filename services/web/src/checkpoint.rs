@@ -62,6 +62,8 @@ impl Persist for LogKey {
             Self::Executions(Owner::Participant(participant)) => (13_u8, participant).save(to),
             Self::OrderUpdates(Owner::Participant(participant)) => (14_u8, participant).save(to),
             Self::FurtherEntries(participant) => (15_u8, participant).save(to),
+            Self::AccountChanges(participant) => (16_u8, participant).save(to),
+            Self::AccountMetadata(participant) => (17_u8, participant).save(to),
         }
     }
 
@@ -83,6 +85,8 @@ impl Persist for LogKey {
             13 => Self::Executions(Owner::Participant(from.read()?)),
             14 => Self::OrderUpdates(Owner::Participant(from.read()?)),
             15 => Self::FurtherEntries(from.read()?),
+            16 => Self::AccountChanges(from.read()?),
+            17 => Self::AccountMetadata(from.read()?),
             _ => return Err(wrong),
         })
     }
@@ -254,6 +258,9 @@ impl ExchangeState {
         for owner in accounts.filter_map(|account| self.wallet.owner_of(ledger, account)).filter(lacks) {
             logs.push(LogKey::FurtherEntries(owner));
             logs.extend(is_new(&owner).then_some(LogKey::Movements(owner)));
+        }
+        for owner in self.owners_without_account_changes() {
+            logs.extend([LogKey::AccountChanges(owner), LogKey::AccountMetadata(owner)]);
         }
         logs.into_iter().for_each(|key| self.history.begin_late(key, self.place.outbound));
         if is_released && self.history.logs.keys().any(|key| matches!(key, LogKey::Postings(_))) {

@@ -14,6 +14,7 @@
 //! - `node`: the threads, their shared state (`app`), and the event handler
 //! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state that serves reads, and its
 //!   history
+//! - `account_changes`: the history of accounts' statuses, limits and metadata
 //! - `corrections`: the effect of trade busts and corrections on that history
 //! - `commands`: applies the events of each command atomically
 //! - `rebuild`: fetches history that is missing or damaged
@@ -25,7 +26,7 @@
 //! - `admin`, `directory`: the operators' API and page, and their data on participants and sessions
 //! - `audit`: writes the audit trail
 //! - `feed`: channels and WebSocket connections
-//! - `webhooks`: delivers postings to participants' URLs
+//! - `webhooks`: delivers postings and changes of accounts to participants' URLs
 //! - `rate_limit`, `keys`: rate limits and API keys
 //! - `json`, `intervals`, `ticker`, `auction`: the JSON representation of orders, trades, prices and auctions
 //!
@@ -57,6 +58,7 @@
 
 #![forbid(unsafe_code)]
 
+mod account_changes;
 mod admin;
 mod answered;
 mod api;
@@ -96,6 +98,6 @@ mod webhooks;
 
 pub use crate::node::run;
 pub use admin::admin_openapi;
-pub use api::openapi;
+pub use api::{openapi, published_openapi};
 pub use ledger::Ledger;
 pub use state::ExchangeState;

@@ -25,6 +25,7 @@ use anyhow::Context;
 use axum::Router;
 use cluster::Role;
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
+use http_common::monitoring::RequestMonitor;
 use http_common::server::{ServerLimits, serve_on};
 use node::configuration::GatewayTls;
 use node::process::spawn_essential;
@@ -145,6 +146,7 @@ struct Servers<'a> {
     reads: Runtime,
     payments: Option<api::funding::Payments>,
     tls_identity: Option<TlsIdentity>,
+    monitor: RequestMonitor,
 }
 
 impl<'a> Servers<'a> {
@@ -163,7 +165,18 @@ impl<'a> Servers<'a> {
             &started.metrics,
             configuration.web.tls.iter().map(|files| files.certificate.clone()),
         );
-        Ok(Self { started, shared, public, private, reads, payments, tls_identity })
+        let monitor = RequestMonitor::default();
+        started.metrics.add(
+            "lockstep_http_requests",
+            "Requests by `listener`, `method`, `route` and `status`. The status is 499 if the client did not wait for the response",
+            monitor.counts(),
+        );
+        started.metrics.add(
+            "lockstep_http_request_seconds",
+            "The time from a request's headers to its response, by `listener`, `method` and `route`",
+            monitor.durations(),
+        );
+        Ok(Self { started, shared, public, private, reads, payments, tls_identity, monitor })
     }
 
     /// Opens the gateway sessions of the API keys. Returns `None` if this node accepts no orders.
@@ -185,7 +198,7 @@ impl<'a> Servers<'a> {
         let Started { description: configuration, node, shutdown, .. } = self.started;
         self.public.spawn(Arc::clone(&self.shared.channels).notify_subscribers(self.started.token()));
         if let Some(address) = node.listeners.http {
-            let routes = api::public(&self.app(ApiKeys::default(), None));
+            let routes = api::public(&self.app(ApiKeys::default(), None), Listener::Public.field());
             self.listen(slice::from_ref(&self.public), address, routes, Listener::Public)?;
         }
         let mut threads = Vec::new();
@@ -193,11 +206,18 @@ impl<'a> Servers<'a> {
             threads.extend(self.start_admin(address, &keys)?);
         }
         if let Some(address) = node.listeners.api {
-            self.listen(&self.private, address, api::private(&self.app(keys, router)), Listener::Private)?;
+            let routes = api::private(&self.app(keys, router), Listener::Private.field());
+            self.listen(&self.private, address, routes, Listener::Private)?;
         }
         if let Some(file) = &configuration.extensions.webhooks {
             let (sending, app) = (runtime()?, self.app(ApiKeys::default(), None));
-            crate::webhooks::start(file, &configuration.data_of(node), &app, &sending)?;
+            crate::webhooks::start(
+                file,
+                &configuration.data_of(node),
+                &app,
+                &self.started.metrics,
+                &sending,
+            )?;
             threads.push(start_server(sending, "webhooks", shutdown)?);
         }
         let private = self.private.into_iter().map(|runtime| (runtime, "private"));
@@ -218,6 +238,7 @@ impl<'a> Servers<'a> {
         let app = self.app(ApiKeys::default(), None);
         let results = Arc::clone(&self.shared.results);
         let routes = admin::router(&app, control, results, own, self.started)?;
+        let routes = self.monitor.observe(Listener::Admin.field(), routes);
         self.listen(slice::from_ref(&operators), address, routes, Listener::Admin)?;
         Ok([thread, start_server(operators, "admin", &self.started.shutdown)?])
     }
@@ -244,6 +265,8 @@ impl<'a> Servers<'a> {
             cl_ord_ids: ClOrdIdGenerator::new(self.started.token()),
             hashed_keys: Arc::clone(&self.shared.hashed_keys),
             nodes: Arc::clone(&self.shared.nodes),
+            monitor: self.monitor.clone(),
+            batch_parsers: api::BatchParsers::new(self.private.len()),
             keys,
             router,
         })
@@ -554,6 +577,9 @@ impl EventHandler {
                 .changed()
                 .iter()
                 .for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
+            if let Some(owner) = state.owner_of_changed_account {
+                self.conflator.record_log(Topic::Accounts(owner));
+            }
             if is_current {
                 self.conflator.record(event.header().outbound, &change);
             }
@@ -641,10 +667,14 @@ impl FollowerNode for EventHandler {
             // A rebuild has just replaced history files that the last checkpoint describes. Reset the
             // checkpoint schedule, so that a new checkpoint is written even if no event follows.
             self.checkpoints = Checkpoints::of(&self.rebuilder.started, VERSION);
-            // Notify the subscribers of postings, who may be waiting for records that were missing before the
-            // rebuild.
+            // Notify the subscribers of postings and accounts, who may be waiting for records that were missing
+            // before the rebuild.
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            state.participants.iter().for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
+            for topic in
+                state.participants.iter().flat_map(|owner| [Topic::Postings(*owner), Topic::Accounts(*owner)])
+            {
+                self.conflator.record_log(topic);
+            }
         }
         if std::mem::take(&mut self.has_history_due) {
             write_due(&self.state);

@@ -101,6 +101,8 @@ pub struct ExchangeState {
     /// Whether new orders use the arbitrary ids of rules version 6, whose full string is sent along with its
     /// hash. Like `has_long_ids`, this switches only at the start of a trading day.
     pub(crate) has_any_ids: bool,
+    /// The owner of the account whose status, limits or metadata the last event has set, if any.
+    pub(crate) owner_of_changed_account: Option<ParticipantId>,
 }
 
 /// The effect of an executed request, kept to recognise its retries.
@@ -179,6 +181,7 @@ impl ExchangeState {
             knows_long_ids: false,
             has_long_ids: false,
             has_any_ids: false,
+            owner_of_changed_account: None,
         }
     }
 
@@ -228,7 +231,10 @@ impl ExchangeState {
         self.day_began = self.day_began.min(self.history.time);
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
+            let account_change = self.account_change_in(event);
             self.wallet.apply(event, &self.ledger, &mut self.history);
+            self.owner_of_changed_account =
+                account_change.and_then(|(account, kind)| self.record_account_change(event, account, kind));
             self.wallet.apply_order(event, &self.ledger, &self.orders, &mut self.history);
         }
         let outcome = self.orders.apply(event)?;

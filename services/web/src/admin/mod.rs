@@ -51,6 +51,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use description::Endpoint;
+use http_common::openapi::for_generators;
 use node::Started;
 use secrets::LiveOperators;
 use std::net::IpAddr;
@@ -110,7 +111,7 @@ pub(crate) fn router(
     // The routes after `with_state` cannot extract the state, so they can only serve static files.
     Ok(endpoints
         .with_state::<()>(Arc::clone(&admin))
-        .route("/admin/v1/openapi.json", get(|| async { crate::api::json(&admin_openapi()) }))
+        .route("/admin/v1/openapi.json", get(|| async { crate::api::json(&for_generators(admin_openapi())) }))
         .route("/", get(index))
         .route("/assets/{name}", get(page::asset))
         .fallback(|| async {

@@ -1,13 +1,14 @@
 //! The OpenAPI description, generated from the request handlers.
 
-use super::{Format, Problem, bodies, fields, market, order_list, routes};
+use super::{Format, Problem, bodies, fields, headers, market, order_list, routes};
+use crate::webhooks;
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::sync::LazyLock;
+use utoipa::openapi::OpenApi;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
-use utoipa::openapi::{OpenApi, RefOr, Schema};
 use utoipa::{Modify, OpenApi as _};
 
 #[derive(utoipa::OpenApi)]
@@ -16,8 +17,8 @@ use utoipa::{Modify, OpenApi as _};
         title = "Lockstep", version = "1", license(name = "Apache-2.0 OR MIT"),
         description = "Trade, and see the market. Prices and amounts are decimal strings, times are milliseconds since the Unix epoch."
     ),
-    components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter, Problem)),
-    modifiers(&Routes, &Key, &QuantityOrAmount),
+    components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter, Problem, webhooks::Webhook<'_>)),
+    modifiers(&Routes, &Key),
 )]
 struct Description;
 
@@ -41,30 +42,32 @@ impl Modify for Key {
     }
 }
 
-/// Adds the rule that a new order needs `quantity` or `amount`, which the derived schema cannot express.
-struct QuantityOrAmount;
-
-impl Modify for QuantityOrAmount {
-    fn modify(&self, description: &mut OpenApi) {
-        let schemas = &mut description.components.get_or_insert_default().schemas;
-        if let Some(RefOr::T(Schema::Object(order))) = schemas.get_mut("NewOrder") {
-            let has =
-                |name: &str| json!({ "required": [name], "properties": { name: { "type": "string" } } });
-            let either = json!([has("quantity"), has("amount")]);
-            order.extensions.get_or_insert_default().insert("anyOf".to_owned(), either);
-        }
-    }
-}
-
-/// The OpenAPI 3.1 document.
+/// The routes and schemas as they derive from the handlers. [`published_openapi`] completes them.
 #[must_use]
 pub fn openapi() -> OpenApi {
     Description::openapi()
 }
 
+/// The OpenAPI 3.1 document that a web node serves.
+#[must_use]
+pub fn published_openapi() -> Value {
+    let mut document = json!(openapi());
+    for (path, item) in document["paths"].as_object_mut().into_iter().flatten() {
+        for (_, operation) in item.as_object_mut().into_iter().flatten() {
+            headers::describe(path, operation);
+            // Only coordinators call these operations, so generated clients leave them out.
+            if operation["tags"][0] == "clusters" {
+                operation["x-internal"] = true.into();
+            }
+        }
+    }
+    document["webhooks"] = webhooks::describe();
+    http_common::openapi::for_generators(document)
+}
+
 /// The serialized OpenAPI document, plain and gzipped.
 static SERIALIZED: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
-    let plain = serde_json::to_vec(&openapi()).expect("texts, numbers and lists of them");
+    let plain = serde_json::to_vec(&published_openapi()).expect("texts, numbers and lists of them");
     let compressed = bodies::gzip(&plain);
     [plain, compressed]
 });

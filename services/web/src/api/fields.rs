@@ -11,7 +11,7 @@ use smol_str::SmolStr;
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use utoipa::openapi::RefOr;
-use utoipa::openapi::schema::{AnyOfBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
+use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 use wire::{Money, Nanos, Price, Qty};
 
@@ -25,11 +25,10 @@ pub(crate) struct Time;
 
 impl PartialSchema for Time {
     fn schema() -> RefOr<Schema> {
-        let millis = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0));
-        let format = SchemaFormat::KnownFormat(KnownFormat::DateTime);
-        let text = ObjectBuilder::new().schema_type(Type::String).format(Some(format));
-        let description = "milliseconds since the Unix epoch, or a time of ISO 8601";
-        AnyOfBuilder::new().item(millis).item(text).description(Some(description)).into()
+        // The schema has only one of the two types, because generated clients cannot put a union into a query.
+        let description =
+            "milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted";
+        ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0)).description(Some(description)).into()
     }
 }
 

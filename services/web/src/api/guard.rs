@@ -81,7 +81,7 @@ impl Admission {
 
     pub(super) fn add_headers(self, app: &App, mut response: Response) -> Response {
         let headers = response.headers_mut();
-        headers.reserve(SECURITY_HEADERS.len() + QUOTA_HEADERS.len() + 1);
+        headers.reserve(SECURITY_HEADERS.len() + QUOTA_HEADERS.len() + 2);
         headers.insert(trading_day::RESPONSE_HEADER, app.state().day_began.0.into());
         for (name, value) in SECURITY_HEADERS {
             headers.insert(name, HeaderValue::from_static(value));
@@ -142,11 +142,11 @@ fn add_cors_headers(headers: &mut HeaderMap, origin: HeaderValue) {
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, idempotency-key, first-attempt-day, lockstep-bookmark",
+            "authorization, content-type, idempotency-key, first-attempt-day, lockstep-bookmark, traceparent, x-request-id",
         ),
         (
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next, trading-day, lockstep-bookmark",
+            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next, trading-day, lockstep-bookmark, x-request-id",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
     ];

@@ -6,6 +6,7 @@
 
 pub(crate) mod account;
 mod attributes;
+mod batch_parsers;
 pub(crate) mod bodies;
 mod bookmark;
 pub(crate) mod csv;
@@ -16,6 +17,7 @@ mod errors;
 pub(crate) mod fields;
 pub(crate) mod funding;
 pub(crate) mod guard;
+mod headers;
 mod json_tree;
 pub(crate) mod keys;
 mod list_cursor;
@@ -35,7 +37,8 @@ pub(crate) mod trading;
 mod trading_day;
 pub(crate) mod wallet;
 
-pub use description::openapi;
+pub(crate) use batch_parsers::BatchParsers;
+pub use description::{openapi, published_openapi};
 pub(crate) use guard::Trader;
 pub(crate) use orders::BatchResult;
 pub(crate) use problem::{Code, Problem};
@@ -43,6 +46,7 @@ pub(crate) use queue::{RequestQueue, Subject};
 
 use crate::app::App;
 use crate::feed;
+use crate::rate_limit::Client;
 use crate::state::ExchangeState;
 use crate::wallet::Cursor;
 use ::orders::Instrument;
@@ -72,15 +76,15 @@ const MAX_UNSENT_LEN: usize = 1 << 20;
 
 const STREAM_PATH: &str = "/v1/stream";
 
-/// The public routes.
-pub(crate) fn public(app: &Arc<App>) -> Router {
+/// The public routes. `listener` labels their metrics.
+pub(crate) fn public(app: &Arc<App>, listener: &'static str) -> Router {
     let public = routes::needing_state().into_iter().filter(|route| route.0 == guard::Permission::Anyone);
-    finish(routes::router(app, public), app)
+    finish(routes::router(app, public), app, listener)
 }
 
 /// All routes, including those for owners of API keys.
-pub(crate) fn private(app: &Arc<App>) -> Router {
-    finish(routes::router(app, routes::needing_state()), app)
+pub(crate) fn private(app: &Arc<App>, listener: &'static str) -> Router {
+    finish(routes::router(app, routes::needing_state()), app, listener)
 }
 
 /// The routes that work even while this node's state is stale. WebSocket channels check for that themselves.
@@ -95,7 +99,7 @@ fn stateless_routes(app: &Arc<App>) -> Router<Arc<App>> {
         .merge(routes::router(app, routes::stateless()))
 }
 
-fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
+fn finish(state: Router<Arc<App>>, app: &Arc<App>, listener: &'static str) -> Router {
     state
         .route_layer(from_fn_with_state(Arc::clone(app), with_state))
         .merge(stateless_routes(app))
@@ -104,14 +108,22 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
             let detail = format!("this endpoint does not support {method}");
             Problem::new(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotAllowed, detail)
         })
-        .layer(from_fn_with_state(Arc::clone(app), around_all))
+        .layer(from_fn_with_state((Arc::clone(app), listener), around_all))
         .with_state(Arc::clone(app))
 }
 
-/// Middleware for every request: admission, body limits and compression. They share one layer, because each
-/// axum layer allocates and copies the request several times.
-async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
+/// Middleware for every request: monitoring, admission, body limits and compression. They share one layer,
+/// because each axum layer allocates and copies the request several times.
+async fn around_all(
+    State((app, listener)): State<(Arc<App>, &'static str)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let mut observation = app.monitor.begin(listener, &request);
     let mut admission = guard::Admission::of(&app, &mut request);
+    if let Some(Client::Key(key, _)) = request.extensions().get() {
+        observation.set_key(key.0);
+    }
     let response = match admission.rejection.take() {
         Some(response) => *response,
         None if reads::is_read(&request) => {
@@ -119,7 +131,7 @@ async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Nex
         }
         None => respond(Arc::clone(&app), request, next).await,
     };
-    admission.add_headers(&app, response)
+    observation.finish(admission.add_headers(&app, response))
 }
 
 async fn respond(app: Arc<App>, request: Request, next: Next) -> Response {

@@ -52,6 +52,8 @@ pub(crate) enum Topic {
     Orders(Owner),
     /// A participant's ledger postings. Updates are read from its history log.
     Postings(ParticipantId),
+    /// The changes of a participant's accounts other than of their money, also read from a history log.
+    Accounts(ParticipantId),
     Cluster,
     ClusterEvents,
 }

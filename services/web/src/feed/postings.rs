@@ -1,6 +1,7 @@
-//! The channel `postings`: every change in a participant's accounts. Updates are read from the participant's
-//! postings log, so a client can resume from any position that is still retained.
+//! The channels `postings` and `accounts`: every change in a participant's accounts. Updates are read from the
+//! participant's history logs, so a client can resume from any position that is still retained.
 
+use crate::account_changes::ChangeLog;
 use crate::api::wallet::answers::entry_views;
 use crate::api::wallet::position::history_of;
 use crate::app::App;
@@ -9,12 +10,12 @@ use serde_json::json;
 use std::io;
 use wire::{Outbound, ParticipantId};
 
-/// The most postings in one message. It can be exceeded, because postings at the same log position are never
-/// split.
-const MAX_POSTINGS: usize = 200;
+/// The most postings or changes in one message. It can be exceeded, because those at the same log position
+/// are never split.
+const MAX_RECORDS: usize = 200;
 
 /// The next message for a client.
-pub(super) struct PostingUpdate {
+pub(super) struct LedgerUpdate {
     /// `None` if there is nothing new.
     pub(super) text: Option<String>,
     /// The client's position after this message.
@@ -31,7 +32,7 @@ pub(super) fn next_update(
     owner: ParticipantId,
     has_all: bool,
     seen: Option<u64>,
-) -> io::Result<PostingUpdate> {
+) -> io::Result<LedgerUpdate> {
     let (statement, last, history) = {
         let state = app.state();
         (Statement::of(&state.history, owner, has_all), state.place.outbound.0, history_of(&state))
@@ -39,14 +40,41 @@ pub(super) fn next_update(
     let Some(seen) = seen else {
         let text =
             json!({ "channel": "postings", "seq": last, "history": history, "postings": [] }).to_string();
-        return Ok(PostingUpdate { text: Some(text), seen: last, has_more: false });
+        return Ok(LedgerUpdate { text: Some(text), seen: last, has_more: false });
     };
-    let found = statement.after(Outbound(seen), MAX_POSTINGS)?;
+    let found = statement.after(Outbound(seen), MAX_RECORDS)?;
     if found.postings.is_empty() && found.further.is_empty() && !found.has_more {
-        return Ok(PostingUpdate { text: None, seen, has_more: false });
+        return Ok(LedgerUpdate { text: None, seen, has_more: false });
     }
     let (newest, postings) = (found.last.0, entry_views(app, &found)?);
     let text =
         json!({ "channel": "postings", "after": seen, "seq": newest, "history": history, "postings": postings }).to_string();
-    Ok(PostingUpdate { text: Some(text), seen: newest, has_more: found.has_more })
+    Ok(LedgerUpdate { text: Some(text), seen: newest, has_more: found.has_more })
+}
+
+/// The changes of accounts after event `seen`. A new subscriber gets only the current position.
+///
+/// # Errors
+/// The log cannot be read.
+pub(super) fn next_account_update(
+    app: &App,
+    owner: ParticipantId,
+    seen: Option<u64>,
+) -> io::Result<LedgerUpdate> {
+    let (log, last, history) = {
+        let state = app.state();
+        (ChangeLog::of(&state.history, owner), state.place.outbound.0, history_of(&state))
+    };
+    let Some(seen) = seen else {
+        let text =
+            json!({ "channel": "accounts", "seq": last, "history": history, "changes": [] }).to_string();
+        return Ok(LedgerUpdate { text: Some(text), seen: last, has_more: false });
+    };
+    let page = log.after(app, Outbound(seen), MAX_RECORDS as u64)?;
+    let (newest, changes): (_, Vec<_>) =
+        (page.last.0, page.changes.iter().map(|(_, change)| change).collect());
+    let text = (!changes.is_empty()).then(|| {
+        json!({ "channel": "accounts", "after": seen, "seq": newest, "history": history, "changes": changes }).to_string()
+    });
+    Ok(LedgerUpdate { text, seen: newest, has_more: page.has_more })
 }

@@ -4,7 +4,7 @@
 use super::channel::Channel;
 use super::orders::{NextOrderMessage, OrderCursor};
 use super::outlet::{Disconnected, Outlet};
-use super::postings::{self, PostingUpdate};
+use super::postings::{self, LedgerUpdate};
 use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
 use crate::api::fields::Fields;
@@ -22,7 +22,6 @@ use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 use transit::Token;
-use wire::ParticipantId;
 use wire::keys::Scopes;
 
 /// The most subscriptions of a connection.
@@ -156,12 +155,13 @@ impl Subscriber {
             let listens = self.subscriptions.iter().any(|subscription| subscription.topic.is_of_exchange());
             return if listens { self.outlet.send_error(&not_current(app)).await } else { Ok(()) };
         }
-        // Resynchronize the client with snapshots. The log-backed channels `orders` and `postings` keep their
-        // position, so they lose no updates.
+        // Resynchronize the client with snapshots. The log-backed channels `orders`, `postings` and `accounts`
+        // keep their position, so they lose no updates.
         for subscription in &mut self.subscriptions {
             if let Some(orders) = &mut subscription.orders {
                 orders.request_snapshot();
-            } else if subscription.topic.is_of_exchange() && !matches!(subscription.topic, Topic::Postings(_))
+            } else if subscription.topic.is_of_exchange()
+                && !matches!(subscription.topic, Topic::Postings(_) | Topic::Accounts(_))
             {
                 subscription.seen = None;
             }
@@ -195,7 +195,13 @@ impl Subscriber {
                 continue;
             }
             if let Topic::Postings(owner) = subscription.topic {
-                self.send_postings(app, at, owner).await?;
+                let update = postings::next_update(app, owner, subscription.has_all, subscription.seen);
+                self.send_ledger_update(app, at, update).await?;
+                continue;
+            }
+            if let Topic::Accounts(owner) = subscription.topic {
+                let update = postings::next_account_update(app, owner, subscription.seen);
+                self.send_ledger_update(app, at, update).await?;
                 continue;
             }
             for text in subscription.next_public_messages(&app.channels) {
@@ -246,18 +252,17 @@ impl Subscriber {
         Ok(())
     }
 
-    /// Sends the next postings. A client that has missed many gets them one message after another, and its
-    /// requests are handled in between.
-    async fn send_postings(
+    /// Sends the next postings or changes of accounts. A client that has missed many gets them one message
+    /// after another, and its requests are handled in between.
+    async fn send_ledger_update(
         &mut self,
         app: &App,
         at: usize,
-        owner: ParticipantId,
+        update: std::io::Result<LedgerUpdate>,
     ) -> Result<(), Disconnected> {
-        let subscription = &mut self.subscriptions[at];
-        match postings::next_update(app, owner, subscription.has_all, subscription.seen) {
-            Ok(PostingUpdate { text, seen, has_more }) => {
-                subscription.seen = Some(seen);
+        match update {
+            Ok(LedgerUpdate { text, seen, has_more }) => {
+                self.subscriptions[at].seen = Some(seen);
                 if has_more {
                     self.wakeup.notify_one();
                 }
@@ -371,7 +376,7 @@ fn too_many() -> Problem {
 
 /// Parses `{"subscribe": CHANNEL, ...}` or `{"unsubscribe": CHANNEL, ...}`.
 fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
-    const CHANNELS: [(&str, &str); 9] = [
+    const CHANNELS: [(&str, &str); 10] = [
         ("book", "book"),
         ("ticker", "ticker"),
         ("trades", "trades"),
@@ -379,6 +384,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         ("phases", "phases"),
         ("orders", "orders"),
         ("postings", "postings"),
+        ("accounts", "accounts"),
         ("cluster", "cluster"),
         ("happenings", "happenings"),
     ];
@@ -394,12 +400,14 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         "happenings" => Topic::ClusterEvents,
         _ if !app.channels.is_current() => return Ok(ClientRequest::NotCurrent),
         "phases" => Topic::Phases,
-        "orders" | "postings" => {
+        "orders" | "postings" | "accounts" => {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
             if channel == "postings" {
                 has_all = includes_all(&mut fields)?;
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
+            } else if channel == "accounts" {
+                Topic::Accounts(app.state().ledger.participant_of(session).unwrap_or_default())
             } else if fields.word("scope", &[("key", false), ("participant", true)])? == Some(true) {
                 Topic::Orders(app.state().whole_owner(session))
             } else {

@@ -75,6 +75,10 @@ pub(crate) enum LogKey {
     /// The changes to a participant's accounts that are not postings; see
     /// [`Statement`](crate::wallet::Statement).
     FurtherEntries(ParticipantId),
+    /// The changes of a participant's accounts other than of their money; see [`crate::account_changes`].
+    AccountChanges(ParticipantId),
+    /// The metadata that those changes have set.
+    AccountMetadata(ParticipantId),
     /// Postings in the shorter layout of release 0.1. They are converted when a checkpoint of that release is
     /// read.
     ShortPostings(ParticipantId),
@@ -99,6 +103,8 @@ impl LogKey {
             Self::Movements(participant) => format!("movements-{participant}"),
             Self::Postings(participant) => format!("ledger-{participant}"),
             Self::FurtherEntries(participant) => format!("entries-{participant}"),
+            Self::AccountChanges(participant) => format!("accounts-{participant}"),
+            Self::AccountMetadata(participant) => format!("metadata-{participant}"),
             Self::ShortPostings(participant) => format!("postings-{participant}"),
             Self::Details => "details".to_owned(),
             Self::Audit => "audit".to_owned(),

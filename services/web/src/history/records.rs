@@ -83,8 +83,8 @@ impl Record for AccountMovement {
     }
 }
 
-/// The log [`LogKey::Details`] holds variable-length data, so its records are single bytes without a
-/// timestamp.
+/// The logs [`LogKey::Details`] and [`LogKey::AccountMetadata`] hold variable-length data, so their records
+/// are single bytes without a timestamp.
 impl Record for u8 {
     fn at(&self) -> Nanos {
         Nanos(0)
@@ -134,7 +134,8 @@ impl LogKey {
             Self::Postings(_) => size_of::<Posting>(),
             Self::FurtherEntries(_) => size_of::<FurtherEntry>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),
-            Self::Details => 1,
+            Self::AccountChanges(_) => size_of::<crate::account_changes::ChangeRecord>(),
+            Self::Details | Self::AccountMetadata(_) => 1,
             Self::OrderIds => size_of::<EnteredId>(),
             Self::Audit => size_of::<crate::audit::AuditRecord>(),
         };

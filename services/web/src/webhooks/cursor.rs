@@ -1,6 +1,7 @@
 //! The last position that a webhook receiver has acknowledged. The cursor's file is not fsynced, because a
 //! stale or lost cursor only causes duplicate deliveries.
 
+use crate::account_changes::ChangeLog;
 use crate::history::LogView;
 use crate::wallet::{Positioned, Statement};
 use std::io;
@@ -31,8 +32,9 @@ impl Cursor {
 
     /// The log position after which to resume delivery. Normally this is the cursor's position. If a restore
     /// of the cluster has discarded it, this is the last delivered position that survived the restore.
-    pub(super) fn resume_in(self, statement: &Statement) -> io::Result<Outbound> {
-        Ok(self.resume_in_log(&statement.postings)?.max(self.resume_in_log(&statement.further)?))
+    pub(super) fn resume_in(self, statement: &Statement, changes: &ChangeLog) -> io::Result<Outbound> {
+        let of_money = self.resume_in_log(&statement.postings)?.max(self.resume_in_log(&statement.further)?);
+        Ok(of_money.max(self.resume_in_log(&changes.records)?))
     }
 
     fn resume_in_log<R: Positioned>(self, log: &LogView<R>) -> io::Result<Outbound> {

@@ -1,11 +1,15 @@
-//! Delivers a participant's postings to one webhook receiver, in order and at least once. Each log position
-//! is one message, which is retried until the receiver acknowledges it.
+//! Delivers a participant's postings and changes of accounts to one webhook receiver, in order and at least
+//! once. Each message is retried until the receiver acknowledges it.
 
+use super::backlog::{Backlog, ReceiverMetrics};
 use super::cursor::Cursor;
+use super::messages::{Webhook, WebhookData, WebhookType};
 use super::receivers::Receiver;
+use crate::account_changes::{AccountChange, ChangeLog};
 use crate::api::wallet::answers::{PostingView, entry_views};
 use crate::app::App;
 use crate::feed::Topic;
+use crate::history::History;
 use crate::wallet::Statement;
 use http_common::client::HttpClient;
 use serde_json::json;
@@ -14,21 +18,35 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use wire::{Nanos, Outbound};
 
 /// The approximate number of postings per page. The cursor is saved after each page, so a killed node
 /// redelivers at most one page.
 const PAGE_LEN: usize = 100;
-/// The type of a message with the postings of one position.
-const POSTINGS: &str = "wallet.postings";
-/// The type of the message that tells the receiver that retention has removed undelivered postings up to a
-/// position.
-const REMOVED: &str = "wallet.history_removed";
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(300);
 /// How often to poll for postings, because a node that is catching up sends no notifications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The content of one request to the receiver.
+enum Message {
+    Accounts(Vec<AccountChange>),
+    Postings(Vec<PostingView>),
+    /// Retention has removed undelivered postings up to the message's position.
+    HistoryRemoved,
+}
+
+/// The messages of consecutive log positions.
+#[derive(Default)]
+struct Page(BTreeMap<Outbound, (Nanos, Vec<Message>)>);
+
+impl Page {
+    /// The messages of a position, which is added to the page even if it gets none.
+    fn messages(&mut self, position: Outbound, at: Nanos) -> &mut Vec<Message> {
+        &mut self.0.entry(position).or_insert((at, Vec::new())).1
+    }
+}
 
 pub(super) struct Delivery {
     pub(super) app: Arc<App>,
@@ -36,19 +54,54 @@ pub(super) struct Delivery {
     pub(super) receiver: Receiver,
     /// The file of the cursor.
     pub(super) path: PathBuf,
+    pub(super) metrics: ReceiverMetrics,
+    /// The position up to which the receiver has everything. `None` until the saved cursor has been loaded.
+    pub(super) acknowledged: watch::Sender<Option<Outbound>>,
 }
 
 impl Delivery {
     /// Delivers for as long as the node runs.
     pub(super) async fn run(self) {
-        let wakeup = Arc::<Notify>::default();
-        self.app.channels.channel(Topic::Postings(self.receiver.participant)).subscribe(&wakeup);
+        tokio::join!(self.keep_delivering(), self.keep_measuring());
+    }
+
+    /// Updates the metrics of the backlog, which grows while a delivery waits for its next attempt.
+    async fn keep_measuring(&self) {
+        let mut last_measured = self.app.clock.now();
+        loop {
+            let now = self.app.clock.now();
+            let waiting_since = match self.backlog() {
+                Some(backlog) => {
+                    last_measured = now;
+                    self.metrics.records.set(backlog.records.cast_signed());
+                    backlog.oldest.unwrap_or(now)
+                }
+                // Delivery cannot read these records either, so the age must rise until the alert fires.
+                None => last_measured,
+            };
+            self.metrics.age_seconds.set((now.since(waiting_since).0 / Nanos::SECOND.0).cast_signed());
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns `None` if the node cannot tell yet, or cannot read the records. Delivery logs the reason.
+    fn backlog(&self) -> Option<Backlog> {
+        let (acknowledged, (statement, changes)) = ((*self.acknowledged.borrow())?, self.logs());
+        let backlog = Backlog::default().with(&statement.postings, acknowledged).ok()?;
+        backlog.with(&statement.further, acknowledged).ok()?.with(&changes.records, acknowledged).ok()
+    }
+
+    async fn keep_delivering(&self) {
+        let (wakeup, owner) = (Arc::<Notify>::default(), self.receiver.participant);
+        for topic in [Topic::Postings(owner), Topic::Accounts(owner)] {
+            self.app.channels.channel(topic).subscribe(&wakeup);
+        }
         // Wait until the node has caught up. Otherwise a saved cursor that is ahead of the node's state would
         // look as if a restore had discarded its position, and postings would be delivered again.
         self.wait_until_current().await;
-        let (mut after, mut failures) = (None, 0);
+        let mut failures = 0;
         loop {
-            match self.send_page(&mut after).await {
+            match self.send_page().await {
                 Ok(true) => failures = 0,
                 Ok(false) => _ = tokio::time::timeout(POLL_INTERVAL, wakeup.notified()).await,
                 Err(error) => {
@@ -66,77 +119,113 @@ impl Delivery {
         }
     }
 
-    fn statement(&self) -> Statement {
-        Statement::of(&self.app.state().history, self.receiver.participant, self.receiver.has_all)
+    /// The logs that the receiver has asked for, as of one position. The others are empty.
+    fn logs(&self) -> (Statement, ChangeLog) {
+        let (Receiver { participant, has_all, has_accounts, .. }, state) = (&self.receiver, self.app.state());
+        let of_accounts = if *has_accounts { &state.history } else { &History::default() };
+        (Statement::of(&state.history, *participant, *has_all), ChangeLog::of(of_accounts, *participant))
     }
 
-    /// Sends the next page of postings and advances `after`, which is loaded from the saved cursor if it is
-    /// `None`. Returns whether there were any postings.
-    async fn send_page(&self, after: &mut Option<Outbound>) -> io::Result<bool> {
-        let after = match after {
-            Some(after) => after,
-            unknown => {
-                let resumed =
-                    Cursor::read(&self.path).map(|cursor| cursor.resume_in(&self.statement())).transpose()?;
-                unknown.insert(resumed.unwrap_or(self.receiver.after))
+    /// Sends the next page of messages. Returns whether there may be more.
+    async fn send_page(&self) -> io::Result<bool> {
+        let Page(positions) = self.read_page()?;
+        let mut unstored = None;
+        for (&position, (at, messages)) in &positions {
+            let cursor = Cursor { position, at: *at };
+            for message in messages {
+                self.deliver(cursor, message, &mut unstored).await;
             }
+            self.acknowledged.send_replace(Some(position));
+            unstored = Some(cursor);
+        }
+        self.store(&mut unstored);
+        // Yield to the other receivers on this thread, since a page with only rejections never awaits.
+        tokio::task::yield_now().await;
+        Ok(!positions.is_empty())
+    }
+
+    /// Reads the positions after the acknowledged one, which is first loaded from the saved cursor if necessary.
+    fn read_page(&self) -> io::Result<Page> {
+        let ((statement, changes), known) = (self.logs(), *self.acknowledged.borrow());
+        let after = match known {
+            Some(after) => after,
+            None => Cursor::read(&self.path)
+                .map_or(Ok(self.receiver.after), |cursor| cursor.resume_in(&statement, &changes))?,
         };
-        if let Some((position, at)) = self.statement().removed_until()?.filter(|(until, _)| until > after) {
+        self.acknowledged.send_replace(Some(after));
+        // At each position the changes of accounts come first, so that a receiver knows an account before its
+        // first posting.
+        let (mut page, changes) = (Page::default(), changes.after(&self.app, after, PAGE_LEN as u64)?);
+        for (at, change) in changes.changes {
+            let messages = page.messages(Outbound(change.seq), at);
+            match messages.last_mut() {
+                Some(Message::Accounts(earlier)) => earlier.push(change),
+                _ => messages.push(Message::Accounts(vec![change])),
+            }
+        }
+        let postings_end = self.add_postings(&mut page, &statement, after)?;
+        // Where one log has more than was read, the later positions of the other log wait for the next page.
+        if let Some(end) = postings_end.into_iter().chain(changes.has_more.then_some(changes.last)).min() {
+            page.0.retain(|position, _| *position <= end);
+        }
+        Ok(page)
+    }
+
+    /// Adds the next postings to a page. Returns the last position that was read, if more follow.
+    fn add_postings(
+        &self,
+        page: &mut Page,
+        statement: &Statement,
+        after: Outbound,
+    ) -> io::Result<Option<Outbound>> {
+        if let Some((position, at)) = statement.removed_until()?.filter(|(until, _)| *until > after) {
             tracing::warn!(
                 webhook = self.receiver.name,
                 seq = position.0,
                 "postings were removed before the receiver had them"
             );
-            let cursor = Cursor { position, at };
-            self.deliver(cursor, REMOVED, &[], &mut None).await;
-            self.store(&mut Some(cursor));
-            *after = position;
+            page.messages(position, at).push(Message::HistoryRemoved);
+            return Ok(Some(position));
         }
-        let page = self.statement().after(*after, PAGE_LEN)?;
-        let of_postings = page.postings.iter().map(|posting| (posting.event, posting.at));
-        let times: BTreeMap<_, _> =
-            of_postings.chain(page.further.iter().map(|entry| (entry.event, entry.movement.at))).collect();
-        let (views, mut confirmed) = (entry_views(&self.app, &page)?, None);
-        let mut rest = &views[..];
-        for (&position, &at) in &times {
-            let cursor = Cursor { position, at };
+        let entries = statement.after(after, PAGE_LEN)?;
+        let mut views = entry_views(&self.app, &entries)?.into_iter().peekable();
+        let of_postings = entries.postings.iter().map(|posting| (posting.event, posting.at));
+        let mut times: BTreeMap<_, _> =
+            of_postings.chain(entries.further.iter().map(|entry| (entry.event, entry.movement.at))).collect();
+        if entries.last > after {
+            // The search skips movements of shares, but the cursor must pass them too. The log's current time
+            // serves as well as theirs to tell this position from a reused one after a restore.
+            times.entry(entries.last).or_insert(self.app.state().history.time);
+        }
+        for (position, at) in times {
             // Some log positions have only records of rejected requests. Those are absent from `views`, so no
             // message is sent for such a position.
-            let (views, later) = rest.split_at(rest.partition_point(|view| view.seq == position.0));
-            if !views.is_empty() {
-                self.deliver(cursor, POSTINGS, views, &mut confirmed).await;
-            }
-            (rest, confirmed) = (later, Some(cursor));
+            let views: Vec<_> = std::iter::from_fn(|| views.next_if(|view| view.seq == position.0)).collect();
+            page.messages(position, at).extend((!views.is_empty()).then_some(Message::Postings(views)));
         }
-        *after = page.last;
-        self.store(&mut confirmed);
-        // Yield to the other receivers on this thread, since a page with only rejections never awaits.
-        tokio::task::yield_now().await;
-        Ok(page.has_more || !times.is_empty())
+        Ok(entries.has_more.then_some(entries.last))
     }
 
     /// Sends one message, retrying until the receiver acknowledges it. `unstored` is the cursor of the
     /// earlier messages that were acknowledged but not yet saved to disk. It is saved on the first failure,
     /// since the retries may take long.
-    async fn deliver(
-        &self,
-        cursor: Cursor,
-        kind: &str,
-        postings: &[PostingView],
-        unstored: &mut Option<Cursor>,
-    ) {
+    async fn deliver(&self, cursor: Cursor, message: &Message, unstored: &mut Option<Cursor>) {
         let (Receiver { name, participant, url, signer, .. }, cluster) =
             (&self.receiver, &self.app.configuration.name);
         let (seq, at) = (cursor.position.0, cursor.at.0);
+        let (kind, id_suffix, postings, changes) = match message {
+            Message::Accounts(changes) => (WebhookType::Accounts, "_accounts", &[][..], Some(&changes[..])),
+            Message::Postings(postings) => (WebhookType::Postings, "", &postings[..], None),
+            Message::HistoryRemoved => (WebhookType::HistoryRemoved, "_removed", &[][..], None),
+        };
         // The message id is the same at every web node, so receivers can deduplicate. It includes the time,
         // so a log position that is reused after a restore of the cluster gets a new id.
         let hash = blake3::hash(format!("{cluster} {participant} {seq} {at}").as_bytes());
-        let id = format!("msg_{}{}", &hash.to_hex()[..32], if kind == REMOVED { "_removed" } else { "" });
+        let id = format!("msg_{}{id_suffix}", &hash.to_hex()[..32]);
         let time = jiff::Timestamp::from_nanosecond(at.into())
             .expect("64 bits of nanoseconds end before the year 9999");
-        let data =
-            json!({ "cluster": cluster, "participant": participant.0, "seq": seq, "postings": postings });
-        let body = json!({ "type": kind, "timestamp": time.to_string(), "data": data }).to_string();
+        let data = WebhookData { cluster, participant: participant.0, seq, postings, changes };
+        let body = json!(Webhook { kind, timestamp: time.to_string(), data }).to_string();
         for failures in 0.. {
             // A node that is not current may hold postings that the cluster has given up.
             self.wait_until_current().await;
@@ -151,6 +240,7 @@ impl Delivery {
                 Ok(response) => (format!("status {}", response.status), response.retry_after),
                 Err(reason) => (reason, None),
             };
+            self.metrics.failures.inc();
             self.store(unstored);
             let delay = retry_delay(failures, retry_after);
             tracing::warn!(

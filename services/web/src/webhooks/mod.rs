@@ -1,19 +1,27 @@
-//! Webhooks for postings: one request for each log position at which a participant's balances changed.
+//! Webhooks: one request for each log position at which a participant's balances changed and, for receivers
+//! that ask for it, one for each position at which its accounts changed otherwise.
 //!
 //! - `receivers`: the file with URLs and secrets
 //! - `cursor`: each receiver's acknowledged position, stored on this node's disk
 //! - `delivery`: reads the postings, and retries each position until it is acknowledged
+//! - `messages`: the bodies
+//! - `backlog`: the metrics
 //!
 //! The participant's postings log serves as the queue, so a receiver that is down costs neither memory nor
 //! disk.
 
+mod backlog;
 mod cursor;
 mod delivery;
+mod messages;
 mod receivers;
+
+pub(crate) use messages::{Webhook, describe};
 
 use crate::app::App;
 use anyhow::Context;
 use http_common::client::HttpClient;
+use node::metrics::Metrics;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
@@ -22,17 +30,25 @@ use tokio::runtime::Runtime;
 ///
 /// # Errors
 /// The file is not valid, or the directory or the host's certificates cannot be used.
-pub(crate) fn start(file: &Path, data: &Path, app: &Arc<App>, runtime: &Runtime) -> anyhow::Result<()> {
+pub(crate) fn start(
+    file: &Path,
+    data: &Path,
+    app: &Arc<App>,
+    metrics: &Metrics,
+    runtime: &Runtime,
+) -> anyhow::Result<()> {
     let text = secrets::read(file)?;
     let receivers =
         receivers::parse(&text, &app.configuration).with_context(|| file.display().to_string())?;
     let directory = data.join("webhooks");
     std::fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
     let client = HttpClient::new().context("webhooks need the certificate authorities of this host")?;
+    let all_metrics = backlog::WebhookMetrics::register(metrics);
     for receiver in receivers {
         let path = directory.join(format!("{}-{}", receiver.name, receiver.participant));
-        runtime
-            .spawn(delivery::Delivery { app: Arc::clone(app), client: client.clone(), receiver, path }.run());
+        let (metrics, acknowledged) = (all_metrics.of(&receiver.name), Default::default());
+        let (app, client) = (Arc::clone(app), client.clone());
+        runtime.spawn(delivery::Delivery { app, client, receiver, path, metrics, acknowledged }.run());
     }
     Ok(())
 }

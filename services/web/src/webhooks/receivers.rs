@@ -24,6 +24,8 @@ pub(super) struct Receiver {
     pub(super) after: Outbound,
     /// Whether the receiver also gets the deposits and trades of configured (numbered) accounts.
     pub(super) has_all: bool,
+    /// Whether the receiver also gets the changes of accounts other than of their money.
+    pub(super) has_accounts: bool,
 }
 
 #[derive(Deserialize)]
@@ -37,6 +39,8 @@ struct Entry {
     #[serde(default)]
     loopback: bool,
     include: Option<Include>,
+    #[serde(default)]
+    accounts: bool,
 }
 
 #[derive(Deserialize)]
@@ -51,7 +55,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         anyhow!(
             "line {line}: a webhook is a table [NAME] with participant = NUMBER, url = \"URL\", secrets = [\"SECRET\"], and optionally \
-             after = POSITION, include = \"all\" and loopback = true"
+             after = POSITION, include = \"all\", accounts = true and loopback = true"
         )
     })?;
     ensure!(
@@ -80,6 +84,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
             signer,
             after: Outbound(entry.after),
             has_all: entry.include.is_some(),
+            has_accounts: entry.accounts,
         })
     };
     entries.into_iter().map(receiver).collect()

@@ -9,12 +9,16 @@ use testing::skip::{has, needs};
 use testing::wait;
 
 /// A valid request can still violate a rule of the exchange, or exceed a limit of rate or size. A batch or bulk is answered though some of its
-/// requests are malformed. The schema cannot say which operations of a group need ids. A read waits for a position that the log has
-/// not reached, and then answers 503. A poll takes positions of 64 bits, where the schema has 63.
+/// requests are malformed. The schema does not say which operations of a group need ids, nor that an order needs
+/// `quantity` or `amount`. A read waits for a position that the log has
+/// not reached, and then answers 503. A poll takes positions of 64 bits, where the schema has 63. A random bookmark names an event that the
+/// node waits for, and a random trading day would keep every order from the engine.
 const RULES: &str = r#"
 [parameters]
 "query.min_seq" = "1"
 "query.seq" = "1"
+"header.Lockstep-Bookmark" = "0000000000000000-0-0"
+"header.First-Attempt-Day" = "TODAY"
 [checks]
 positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "413", "422", "429"]
 negative_data_rejection.expected-statuses = ["400", "401", "403", "404", "405", "409", "413", "422", "429", "5xx"]
@@ -27,6 +31,9 @@ checks.negative_data_rejection.enabled = false
 [[operations]]
 include-name = "POST /v1/wallet/links/poll"
 checks.negative_data_rejection.enabled = false
+[[operations]]
+include-name = "POST /v1/order"
+checks.positive_data_acceptance.enabled = false
 [[operations]]
 include-name = "POST /v1/wallet/groups"
 checks.positive_data_acceptance.enabled = false
@@ -46,7 +53,8 @@ fn the_web_node_conforms_to_the_schema_of_its_interface() {
             .is_some_and(|all| !all.is_empty())
     });
     let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("rules.toml"), RULES).unwrap();
+    let rules = RULES.replace("TODAY", browser.get("/v1/time").header("trading-day").unwrap());
+    std::fs::write(home.path().join("rules.toml"), rules).unwrap();
     let tested = Command::new("schemathesis")
         .current_dir(home.path())
         .args(["--config-file", "rules.toml", "run", &format!("http://{address}/v1/openapi.json")])

@@ -1,9 +1,10 @@
 //! What traders and their programs do with the interface of a web node, and what happens at the limits of its input.
 
 use crate::support::Cluster;
+use crate::support::monitoring::{has_metrics, metric};
 use crate::support::web::{HttpClient, Response, WebSocketClient};
 use cluster::Role;
-use launcher::{LocalPlan, token_of};
+use launcher::{LocalCluster, LocalPlan, token_of};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -304,4 +305,50 @@ fn input_beyond_the_limits_is_refused_with_a_description() {
     let slow = slow.join().unwrap();
     assert!(slow.starts_with("HTTP/1.1 408 ") && slow.contains("requestTimeout"), "{slow}");
     cluster.stop();
+}
+
+#[test]
+fn requests_are_counted_and_logged_without_their_secrets() {
+    const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    let directory = tempfile::tempdir().unwrap();
+    let plan = LocalPlan { webs: 1, sessions: 1, admin: true, ..LocalPlan::default() };
+    let configuration = node::Configuration::load(&plan.write(directory.path()).unwrap()).unwrap();
+    let environment = |_: &str| vec![("LOCKSTEP_LOG", "info,openraft=off,access=debug")];
+    let mut cluster =
+        LocalCluster::start_with(configuration.clone(), crate::support::binaries(), environment).unwrap();
+    cluster.wait_until_ready(&node::Shutdown::default()).unwrap();
+    let web = configuration.node("web-1").unwrap();
+    let client = HttpClient { address: web.api.unwrap(), token: Some(token_of(1)) };
+    wait::until("the web node has the exchange's state", || client.has_instruments());
+
+    let get = |client: &HttpClient, path: &str, header| {
+        client.try_with_header("GET", path, Some(header), "").unwrap()
+    };
+    let missing = get(&client, "/v1/order/4711?hunter2", ("X-Request-Id", "shop-1"));
+    assert_eq!(missing.header("x-request-id"), Some("shop-1"));
+    let lost = get(&client, "/hunter2", ("traceparent", PARENT));
+    let address = configuration.extensions.admin[&web.id].to_string().parse().unwrap();
+    get(&HttpClient { address, token: None }, "/admin/v1/openapi.json", ("X-Request-Id", "staff-1"));
+
+    for (listener, route, status) in [
+        ("api", "/v1/order/{id}", missing.status),
+        ("api", "other", 404),
+        ("admin", "/admin/v1/openapi.json", 200),
+    ] {
+        let labels =
+            [("listener", listener), ("method", "GET"), ("route", route), ("status", &status.to_string())];
+        assert_eq!(metric(web, "lockstep_http_requests_total", &labels), Some(1.0), "{labels:?}");
+        assert_eq!(metric(web, "lockstep_http_request_seconds_count", &labels[..3]), Some(1.0), "{labels:?}");
+    }
+    has_metrics(web, "lockstep_http_");
+    let log = wait::found("the last request is logged", || {
+        launcher::log_of(&configuration, web).ok().filter(|log| log.contains("staff-1"))
+    });
+    let line = |id: &str| log.lines().find(|line| line.contains(id)).unwrap_or_else(|| panic!("{id}: {log}"));
+    for part in ["client=127.", "key=", "route=\"/v1/order/{id}\"", &format!("status={}", missing.status)] {
+        assert!(line("shop-1").contains(part), "{part}: {log}");
+    }
+    assert!(line(lost.header("x-request-id").unwrap()).contains(PARENT), "{log}");
+    assert!(!log.contains("hunter2") && !log.contains(&token_of(1)), "{log}");
+    cluster.stop().unwrap();
 }

@@ -1,6 +1,8 @@
 //! Webhooks for postings, against receivers on this machine: order, signatures, retries, two web nodes, a restart, and lost history.
 
-use crate::support::web::HttpClient;
+use crate::support::monitoring::{has_metrics, metric};
+use crate::support::wallet;
+use crate::support::web::{HttpClient, WebSocketClient};
 use crate::support::{self, Cluster};
 use http_common::webhooks::Signer;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
@@ -159,12 +161,19 @@ fn postings_arrive_in_order_through_failures_of_receivers_web_nodes_and_history(
     transfer(&client, "first");
     transfer(&client, "second");
     wait::until("a retry", || receiver.attempts_of("first").len() >= 2);
+    let of_books = |name: &str| metric(web, &format!("lockstep_webhook_{name}"), &[("webhook", "books")]);
+    wait::until("the postings of both transfers wait, and age", || {
+        of_books("backlog") == Some(4.0) && of_books("backlog_age_seconds") >= Some(1.0)
+    });
+    assert!(of_books("failures_total") >= Some(1.0));
+    has_metrics(web, "lockstep_webhook_");
     running.cluster.kill("web-1").unwrap();
     assert!(receiver.attempts_of("second").is_empty());
     receiver.is_down.store(false, Ordering::SeqCst);
     running.cluster.start_node(web).unwrap();
     receiver.wait_for("second", 1);
     assert_eq!(receiver.attempts_of("legs").len(), 2, "what was confirmed is not sent again");
+    wait::until("nothing waits", || [of_books("backlog"), of_books("backlog_age_seconds")] == [Some(0.0); 2]);
     let listed = client.get("/v1/wallet/postings");
     assert_eq!(&receiver.messages().concat(), listed.body["postings"].as_array().unwrap());
 
@@ -194,4 +203,107 @@ fn postings_arrive_in_order_through_failures_of_receivers_web_nodes_and_history(
     assert!(seq("after-the-loss") < seq("lost-19"), "the position is before the cursor");
     assert_eq!(receiver.messages().last().unwrap()[0]["transaction_id"], "after-the-loss");
     cluster.stop().unwrap();
+}
+
+/// Reads the channel `accounts` until it has this many changes.
+fn receive_changes(socket: &mut WebSocketClient, count: usize) -> Vec<Value> {
+    let mut changes = Vec::new();
+    while changes.len() < count {
+        let message = socket.receive();
+        changes.extend(message["changes"].as_array().unwrap_or_else(|| panic!("{message}")).clone());
+    }
+    changes
+}
+
+#[test]
+fn changes_of_accounts_arrive_by_webhook_and_on_the_websocket() {
+    const MANY: usize = 250;
+    let ((receiver, address), files) = (Receiver::start(), tempfile::tempdir().unwrap());
+    let file = files.path().join("webhooks.toml");
+    let entry = format!(
+        "[copy]\nparticipant = {OWNER}\nurl = \"http://{address}/\"\nsecrets = [\"{SECRET}\"]\nloopback = true\naccounts = true\n"
+    );
+    secrets::write(&file, &entry).unwrap();
+    // Each node then finds more than a page of both kinds of record when the receiver returns.
+    receiver.is_down.store(true, Ordering::SeqCst);
+    let more = format!("[web]\nwebhooks = \"{}\"\n", file.display());
+    let (mut running, [key, other]) = wallet::start(LocalPlan { more, ..LocalPlan::of(Shape::Development) });
+    let subscribe = |key: &wallet::WalletKey, after: &Value| {
+        let mut socket = WebSocketClient::open(key.client.address);
+        socket.send(&json!({ "subscribe": "accounts", "token": key.client.token, "after": after }));
+        socket
+    };
+    let mut live = subscribe(&key, &Value::Null);
+    let start = live.receive_until(|message| message["channel"] == "accounts");
+    assert_eq!(start["changes"], json!([]));
+
+    let post = |path: &str, body: Value| key.request("POST", path, &body);
+    let open = |name: &str| json!({ "open": { "account": name, "metadata": { "tier": "gold" } } });
+    let pay = |id: &str, to: &str| json!({ "transfer": wallet::terms(id, OWNER, to, 1) });
+    let name = "a customer whose name is longer than 20 bytes";
+    assert_eq!(post("/groups", json!({ "operations": [open(name), pay("first", name)] })).status, 200);
+    let failing = json!({ "operations": [open("never"), pay("to nobody", "nobody")] });
+    assert!(post("/groups", failing).status >= 400);
+    let requests = [
+        open("bob"),
+        open("bob"),
+        json!({ "limits": { "account": "bob", "currency": "USD", "max_balance": "50" } }),
+        json!({ "metadata": { "account": "bob", "metadata": { "tier": "silver" } } }),
+        json!({ "status": { "account": "bob", "status": "closed" } }),
+    ];
+    post("/bulk", json!({ "requests": requests }));
+    let mut changes = receive_changes(&mut live, 5);
+    let number = changes[0]["number"].to_string();
+    running
+        .cluster
+        .console(&["account", &number, "frozen", "--by", "tester", "--why", "test", "--yes"])
+        .unwrap();
+    changes.extend(receive_changes(&mut live, 1));
+    let fields = ["type", "account", "status", "metadata", "limits"];
+    let limits = json!({ "currency": "USD", "min_balance": null, "max_balance": "50.000000" });
+    let expected = json!([
+        ["opened", name, "open", { "tier": "gold" }, null],
+        ["opened", "bob", "open", { "tier": "gold" }, null],
+        ["limits", "bob", "open", null, limits],
+        ["metadata", "bob", "open", { "tier": "silver" }, null],
+        ["status", "bob", "closed", null, null],
+        ["status", name, "frozen", null, null],
+    ]);
+    assert_eq!(
+        changes.iter().map(|change| json!(fields.map(|field| &change[field]))).collect::<Value>(),
+        expected
+    );
+
+    let customer = |nth| format!("customer-{nth}");
+    let requests: Vec<_> =
+        (0..MANY).flat_map(|nth| [open(&customer(nth)), pay(&customer(nth), &customer(nth))]).collect();
+    assert_eq!(post("/bulk", json!({ "requests": requests })).status, 200);
+    changes.extend(receive_changes(&mut live, MANY));
+
+    // Another node has the same changes, also after a restart.
+    let second = running.cluster.configuration().node("web-2").unwrap().clone();
+    running.cluster.stop_node("web-2").unwrap();
+    running.cluster.start_node(&second).unwrap();
+    other.get(&format!("/accounts/{}?consistent=true", customer(MANY - 1)));
+    assert_eq!(receive_changes(&mut subscribe(&other, &json!(0)), changes.len()), changes);
+
+    receiver.is_down.store(false, Ordering::SeqCst);
+    receiver.wait_for(&customer(MANY - 1), 1);
+    let mut ids = std::collections::BTreeSet::new();
+    let mut attempts = receiver.attempts();
+    attempts.retain(|attempt| attempt.is_confirmed && attempt.is_signed && ids.insert(attempt.id.clone()));
+    let order =
+        |attempt: &Attempt| (attempt.body["data"]["seq"].as_u64(), attempt.body["type"] == "wallet.postings");
+    assert!(attempts.is_sorted_by_key(order), "an account is opened before its first posting");
+    let all = |field: &str| -> Vec<Value> {
+        attempts
+            .iter()
+            .filter_map(|attempt| attempt.body["data"][field].as_array())
+            .flatten()
+            .cloned()
+            .collect()
+    };
+    assert_eq!(all("changes"), changes);
+    assert_eq!(all("postings").len(), 2 * (MANY + 1));
+    running.stop();
 }

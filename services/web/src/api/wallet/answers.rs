@@ -47,7 +47,7 @@ type Metadata = BTreeMap<String, String>;
 
 /// Decodes metadata as a JSON map of strings. The engine treats metadata as opaque, so a FIX client may have
 /// sent arbitrary bytes; those are returned in hexadecimal under the key `hex`.
-fn metadata(bytes: &[u8]) -> Metadata {
+pub(crate) fn metadata(bytes: &[u8]) -> Metadata {
     serde_json::from_slice(bytes).unwrap_or_else(|_| {
         let digits: Vec<_> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         Metadata::from([("hex".to_owned(), digits.concat())])
@@ -87,6 +87,20 @@ pub(crate) struct BalanceLimits {
     /// The highest total balance that a transfer may leave.
     #[schema(format = "decimal")]
     pub(crate) max_balance: Option<String>,
+}
+
+impl BalanceLimits {
+    pub(crate) fn of(
+        state: &ExchangeState,
+        (currency, lowest, highest): (CurrencyId, Option<Money>, Option<Money>),
+    ) -> Self {
+        let money = |value| amount_of(state, currency, value);
+        Self {
+            currency: code(state, currency),
+            min_balance: lowest.map(money),
+            max_balance: highest.map(money),
+        }
+    }
 }
 
 /// An account of the ledger.
@@ -141,14 +155,7 @@ impl WalletAccount {
     }
 
     fn with_balances(state: &ExchangeState, account: AccountId, balances: Vec<WalletBalance>) -> Self {
-        let bounds = |(currency, lowest, highest): (_, Option<Money>, Option<Money>)| {
-            let money = |value| amount_of(state, currency, value);
-            BalanceLimits {
-                currency: code(state, currency),
-                min_balance: lowest.map(money),
-                max_balance: highest.map(money),
-            }
-        };
+        let bounds = |bounds| BalanceLimits::of(state, bounds);
         let (status, overdraft) = state.wallet.accounts.status(account);
         Self {
             account: state.wallet.name(account),

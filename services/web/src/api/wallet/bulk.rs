@@ -8,6 +8,7 @@ use super::groups;
 use super::requests::{KINDS, PartlyParsed};
 use super::schemas::Bulk;
 use super::writes::{self, Answer, Write};
+use crate::api::bodies::MAX_BODY_LEN;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::json;
@@ -82,7 +83,16 @@ pub(in crate::api) async fn bulk(
     body: Bytes,
 ) -> Result<Response, Problem> {
     groups::reject_key(&headers)?;
-    let writes = Fields::read_batch(&body, "requests", &REQUESTS, |request| read(&app, trader, request))?;
+    let parse = move |app: &App, body: &[u8]| {
+        Fields::read_batch(body, "requests", &REQUESTS, |request| read(app, trader, request))
+    };
+    // A batch that is no larger than any other request is not worth two thread switches.
+    let writes = if body.len() <= MAX_BODY_LEN {
+        parse(&app, &body)?
+    } else {
+        let (sender, shared) = (super::owner_of(&app.state(), trader), Arc::clone(&app));
+        app.batch_parsers.run(sender, move || parse(&shared, &body)).await?
+    };
     let count = writes.iter().map(|write| write.as_ref().map_or(1, |write| write.requests().len())).sum();
     groups::count(&app, trader, "requests", count)?;
     let answers = writes::execute_in_order(&app, trader, &writes).await;

@@ -5,6 +5,7 @@
 
 use super::restarts::{apply, postings};
 use super::*;
+use crate::account_changes::ChangeLog;
 use crate::state::ExchangeState;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -46,12 +47,17 @@ fn assert_same(restored: &ExchangeState, replayed: &ExchangeState) {
     assert!(!super::restarts::lacks_ledger(restored));
     // What no release has kept is fetched in the background.
     use crate::history::Owner::Participant;
-    use LogKey::{Executions, FurtherEntries, OrderUpdates, Orders};
+    use LogKey::{AccountChanges, AccountMetadata, Executions, FurtherEntries, OrderUpdates, Orders};
     for (key, _) in restored.history.logs.iter().filter(|(_, log)| log.first > 0) {
         assert!(
             matches!(
                 key,
-                FurtherEntries(_) | OrderUpdates(_) | Orders(Participant(_)) | Executions(Participant(_))
+                AccountChanges(_)
+                    | AccountMetadata(_)
+                    | FurtherEntries(_)
+                    | OrderUpdates(_)
+                    | Orders(Participant(_))
+                    | Executions(Participant(_))
             ),
             "{key:?}"
         );
@@ -124,6 +130,13 @@ fn a_released_checkpoint_opens_whole() {
             restored.take_history(rebuilt).unwrap();
             assert_same(&restored, &replayed);
             assert!(!restored.needs_rebuild());
+            let changes = |state: &ExchangeState| {
+                OWNERS.map(|owner| {
+                    let log = ChangeLog::of(&state.history, ParticipantId(owner.into())).records;
+                    zerocopy::IntoBytes::as_bytes(&log.range(0, u64::MAX).unwrap()[..]).to_vec()
+                })
+            };
+            assert!(changes(&restored) == changes(&replayed) && !changes(&restored).concat().is_empty());
         }
     }
 }

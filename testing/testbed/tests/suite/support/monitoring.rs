@@ -11,7 +11,8 @@ use std::path::Path;
 use std::process::Command;
 
 /// The beginnings of metrics that only some clusters have. The tests of those clusters look for them.
-const OPTIONAL: [&str; 3] = ["lockstep_backup_", "lockstep_certificate_", "lockstep_relay_"];
+const OPTIONAL: [&str; 5] =
+    ["lockstep_backup_", "lockstep_certificate_", "lockstep_http_", "lockstep_relay_", "lockstep_webhook_"];
 
 /// The metrics that the files in `deploy` use.
 fn used_metrics() -> BTreeSet<String> {
@@ -28,6 +29,15 @@ pub(crate) fn has_metrics(node: &node::NodeEntry, beginning: &str) {
         let text = get(node.metrics.unwrap(), "/metrics").unwrap_or_default().1;
         used.iter().all(|name| samples(&text).any(|sample| sample.name == name))
     });
+}
+
+/// The value of a node's metric that has all these labels, if there is one.
+pub(crate) fn metric(node: &node::NodeEntry, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
+    let text = get(node.metrics.unwrap(), "/metrics").ok()?.1;
+    let mut named = samples(&text).filter(|sample| sample.name == name);
+    named
+        .find(|sample| labels.iter().all(|(label, value)| sample.label(label) == Some(value)))
+        .map(|sample| sample.value)
 }
 
 /// All nodes are healthy and ready, and have all other metrics that the files in `deploy` use.

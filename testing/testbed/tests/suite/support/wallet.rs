@@ -20,7 +20,12 @@ pub(crate) struct WalletKey {
 
 /// Starts the cluster, and returns the key at each web node.
 pub(crate) fn start(plan: LocalPlan) -> (Cluster, [WalletKey; 2]) {
-    let more = format!("{}{}", plan.more, testbed::wallet::NO_RATE_LIMITS);
+    let limits = testbed::wallet::NO_RATE_LIMITS;
+    let more = if plan.more.contains("[web]\n") {
+        plan.more.replace("[web]\n", limits)
+    } else {
+        plan.more.clone() + limits
+    };
     let directory = tempfile::tempdir().unwrap();
     let path = LocalPlan { webs: 2, sessions: 1, more, ..plan }.write(directory.path()).unwrap();
     let text = std::fs::read_to_string(&path).unwrap();

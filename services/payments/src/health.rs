@@ -10,6 +10,9 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
+use http_common::monitoring::RequestMonitor;
+use prometheus_client::encoding::prometheus_text;
+use prometheus_client::registry::Registry;
 use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -40,11 +43,28 @@ async fn health(State(app): State<Arc<App>>) -> (StatusCode, String) {
     }
 }
 
-pub(crate) fn router(app: Arc<App>) -> Router {
-    Router::new().route("/metrics", get(metrics)).route("/healthz", get(health)).with_state(app)
+pub(crate) fn router(app: Arc<App>, monitor: &RequestMonitor) -> Router {
+    let mut requests = Registry::default();
+    requests.register(
+        "payments_http_requests",
+        "Requests by `listener`, `method`, `route` and `status`. The status is 499 if the client did not wait for the response",
+        monitor.counts(),
+    );
+    requests.register(
+        "payments_http_request_seconds",
+        "The time from a request's headers to its response, by `listener`, `method` and `route`",
+        monitor.durations(),
+    );
+    let requests = Arc::new(requests);
+    let all_metrics = move |app| async move {
+        let mut text = metrics(app).await;
+        prometheus_text::encode(&mut text, &requests).expect("writing to a string does not fail");
+        text
+    };
+    Router::new().route("/metrics", get(all_metrics)).route("/healthz", get(health)).with_state(app)
 }
 
-/// Renders the metrics in Prometheus' text format.
+/// Renders the metrics of the service's work in Prometheus' text format.
 async fn metrics(State(app): State<Arc<App>>) -> String {
     let now = app.now();
     let read = move |connection: &mut Connection| {

@@ -15,6 +15,7 @@ use crate::wallet::HttpWallet;
 use crate::{api, books, comparison, erasure, health, reconciler, server};
 use anyhow::Context;
 use http_common::client::HttpClient;
+use http_common::monitoring::RequestMonitor;
 use node::Shutdown;
 use secrets::TlsIdentity;
 use std::sync::Arc;
@@ -73,18 +74,21 @@ pub fn run(
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start threads")?;
     runtime.block_on(async {
         let listener = server::listen(settings.listen, "listen").await?;
-        tokio::spawn(server::serve(
-            listener,
-            api::router(Arc::clone(&app), &secrets.callers, &settings.admin_callers, &settings.database),
-            tls.clone(),
-        ));
+        let monitor = RequestMonitor::default();
+        let routes =
+            api::router(Arc::clone(&app), &secrets.callers, &settings.admin_callers, &settings.database);
+        tokio::spawn(server::serve(listener, monitor.observe("listen", routes), tls.clone()));
         if let Some(address) = settings.metrics {
             let listener = server::listen(address, "metrics").await?;
-            tokio::spawn(server::serve(listener, health::router(Arc::clone(&app)), None));
+            tokio::spawn(server::serve(listener, health::router(Arc::clone(&app), &monitor), None));
         }
         if let Some((address, pages)) = settings.staff.zip(pages.clone()) {
             let listener = server::listen(address, "staff").await?;
-            tokio::spawn(server::serve(listener, staff::router(pages), tls.clone()));
+            tokio::spawn(server::serve(
+                listener,
+                monitor.observe("staff", staff::router(pages)),
+                tls.clone(),
+            ));
         }
         if let Some(time) = comparison_time {
             tokio::spawn(compare_daily(Arc::clone(&app), time));

@@ -11,19 +11,10 @@ use crate::executor::App;
 use crate::executor::provider_calls::ask_about_account;
 use crate::provider::{AccountAction, AccountAnswer};
 use crate::verification::Level;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use axum::routing::{get, post};
-
-pub(super) fn routes() -> Router<Api> {
-    Router::new()
-        .route("/v1/accounts/{account}", get(show_account))
-        .route("/v1/accounts/{account}/statement", get(statement))
-        .route("/v1/accounts/{account}/onboarding", post(onboard))
-}
 
 /// Converts an unexpected provider response into an API error.
 fn problem_of(answer: AccountAnswer) -> Problem {
@@ -115,7 +106,7 @@ async fn create_account(app: &App, account: &str, wanted: &NewOnboardingLink) ->
 }
 
 /// Creates an onboarding link for a seller, first creating the connected account if needed.
-async fn onboard(
+pub(super) async fn onboard(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(account): Path<String>,
@@ -150,7 +141,7 @@ async fn onboard(
 }
 
 /// Returns an account's verification level, debts and connected account.
-async fn show_account(
+pub(super) async fn show_account(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(account): Path<String>,
@@ -196,7 +187,7 @@ async fn show_account(
 }
 
 /// A page of a seller's statement. It shows the payments of all callers.
-async fn statement(
+pub(super) async fn statement(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(account): Path<String>,

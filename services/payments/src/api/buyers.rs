@@ -7,12 +7,10 @@ use crate::database::checkouts;
 use crate::executor::{App, apply};
 use crate::links::SECRET;
 use crate::pay_in::{Checkout, Input, OrderStatus, SessionState};
-use axum::Router;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY};
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use maud::{DOCTYPE, html};
 
 const SECURITY: [(HeaderName, &str); 3] = [
@@ -20,10 +18,6 @@ const SECURITY: [(HeaderName, &str); 3] = [
     (REFERRER_POLICY, "no-referrer"),
     (CACHE_CONTROL, "no-store"),
 ];
-
-pub(super) fn routes() -> Router<Api> {
-    Router::new().route("/pay/{id}", get(pay)).route("/return/{id}", get(returned))
-}
 
 /// The query parameters of a buyer's link.
 #[derive(Default)]
@@ -75,7 +69,11 @@ fn redirect(url: &str) -> Response {
 }
 
 /// Sends the buyer to the provider's page.
-async fn pay(State(api): State<Api>, Path(id): Path<String>, query: RawQuery) -> Result<Response, Problem> {
+pub(super) async fn pay(
+    State(api): State<Api>,
+    Path(id): Path<String>,
+    query: RawQuery,
+) -> Result<Response, Problem> {
     let checkout = load(&api.app, id, &Query::read(query)).await?;
     if let Some(page) = checkout.page() {
         return Ok(redirect(page));
@@ -88,7 +86,7 @@ async fn pay(State(api): State<Api>, Path(id): Path<String>, query: RawQuery) ->
 }
 
 /// Handles a buyer returning from the provider's page. The return itself is no proof of payment.
-async fn returned(
+pub(super) async fn returned(
     State(api): State<Api>,
     Path(id): Path<String>,
     query: RawQuery,

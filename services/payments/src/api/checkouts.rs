@@ -18,12 +18,10 @@ use crate::pay_in::{Checkout, Failure, FailureCode};
 use crate::policies::CommissionPolicy;
 use crate::shop_webhooks::events;
 use crate::time::Time;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use axum::routing::{get, post};
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,16 +31,6 @@ use std::time::Duration;
 const ABANDONED_AFTER: Duration = Duration::from_secs(30 * 60);
 /// The maximum number of checkouts per list response.
 pub(super) const LONGEST_LIST: u32 = 100;
-
-pub(super) fn routes() -> Router<Api> {
-    Router::new()
-        .route("/v1/payments", post(create))
-        .route("/v1/payments/{id}", get(show_either))
-        .route("/v1/payment-orders/{id}", get(show_order))
-        .route("/v1/checkouts", get(list))
-        .route("/v1/checkouts/{id}", get(show))
-        .route("/v1/checkouts/{id}/cancel", post(cancel))
-}
 
 pub(super) fn unknown(what: &str) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknownPayment", format!("this caller has no {what} with this id"))
@@ -63,7 +51,11 @@ pub(super) fn find_by_order(
     checkouts::of_order(connection, order)?.map_or(Ok(None), |id| find(connection, caller, &id))
 }
 
-async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Result<Response, Problem> {
+pub(super) async fn create(
+    State(api): State<Api>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, Problem> {
     let caller = api.caller(&headers)?;
     let mut payment = NewPayment::read(&body)?;
     let app = Arc::clone(&api.app);
@@ -188,7 +180,7 @@ fn fail(
     Ok(checkout)
 }
 
-async fn cancel(
+pub(super) async fn cancel(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -205,7 +197,7 @@ async fn cancel(
     api.answer(request, work).await
 }
 
-async fn show(
+pub(super) async fn show(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -223,7 +215,7 @@ fn order_in(checkout: &Checkout, id: &str) -> Option<PaymentOrder> {
     checkout.order(id).map(|order| PaymentOrder::new(checkout, order))
 }
 
-async fn show_order(
+pub(super) async fn show_order(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -238,7 +230,7 @@ async fn show_order(
 
 /// Returns the checkout or order with this id. A checkout can also be found by the provider's session or
 /// payment id.
-async fn show_either(
+pub(super) async fn show_either(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -270,7 +262,7 @@ struct ListQuery {
     status: Option<String>,
 }
 
-async fn list(
+pub(super) async fn list(
     State(api): State<Api>,
     headers: HeaderMap,
     RawQuery(query): RawQuery,

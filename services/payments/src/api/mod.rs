@@ -27,7 +27,6 @@ use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use in_progress::InProgress;
 use once::Request;
 use problem::Problem;
@@ -80,15 +79,7 @@ pub(crate) fn router(
 ) -> Router {
     let caller = |name: &String| Caller { name: name.clone(), is_admin: admins.contains(name) };
     let callers = callers.iter().map(|(name, token)| (hash(token), caller(name))).collect();
-    Router::new()
-        .route("/v1/webhooks/{provider}", post(webhook))
-        .merge(checkouts::routes())
-        .merge(refunds::routes())
-        .merge(releases::routes())
-        .merge(pay_outs::routes())
-        .merge(accounts::routes())
-        .merge(buyers::routes())
-        .merge(openapi::routes())
+    openapi::routes()
         .fallback(|| async {
             Problem::new(StatusCode::NOT_FOUND, "notFound", "there is no such endpoint: see /v1/openapi.json")
         })

@@ -14,23 +14,13 @@ use crate::database::{Connection, checkouts, connected_accounts, disputes, pay_o
 use crate::executor::flows::story_of;
 use crate::executor::pay_outs::account_rejection;
 use crate::pay_out::{PayOut, ReversalError};
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use axum::routing::{get, post};
 use std::sync::Arc;
 
 const DESTINATION: &str = "destination";
-
-pub(super) fn routes() -> Router<Api> {
-    Router::new()
-        .route("/v1/pay-outs", post(create))
-        .route("/v1/pay-outs/{id}", get(show))
-        .route("/v1/pay-outs/{id}/reversals", post(reverse))
-        .route("/v1/disputes/{id}", get(show_dispute))
-}
 
 /// Resolves a pay-out's destination, which defaults to the seller's connected account. A destination named in
 /// the request is checked, so that the money of a seller onboarded through this service never goes to another
@@ -54,7 +44,11 @@ fn destination_of(
     Ok(named)
 }
 
-async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Result<Response, Problem> {
+pub(super) async fn create(
+    State(api): State<Api>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, Problem> {
     let (caller, app) = (api.pay_out_caller(&headers)?, &api.app);
     let wanted: NewPayOut = requests::read(&body)?;
     let (id, account, currency) =
@@ -105,7 +99,7 @@ fn unknown() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknownPayOut", "this caller has no pay-out with this id")
 }
 
-async fn show(
+pub(super) async fn show(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -118,7 +112,7 @@ async fn show(
 }
 
 /// Requests a reversal of a pay-out to a connected account. Idempotent on `reversal_id`.
-async fn reverse(
+pub(super) async fn reverse(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
@@ -153,7 +147,7 @@ async fn reverse(
     api.answer(request, work).await
 }
 
-async fn show_dispute(
+pub(super) async fn show_dispute(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,

@@ -9,20 +9,14 @@ use super::responses::{Refund, json};
 use super::values::Id;
 use crate::database::{Connection, checkouts, disputes};
 use crate::pay_in::RefundError;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::routing::post;
 use std::sync::Arc;
 
-pub(super) fn routes() -> Router<Api> {
-    Router::new().route("/v1/payments/{id}/refunds", post(create))
-}
-
 /// Requests a refund of an order. Idempotent on `refund_id`.
-async fn create(
+pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(order): Path<String>,

@@ -9,19 +9,13 @@ use super::responses::{PaymentOrder, json};
 use super::values::Id;
 use crate::database::{Connection, checkouts};
 use crate::pay_in::ReleaseError;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::routing::post;
-
-pub(super) fn routes() -> Router<Api> {
-    Router::new().route("/v1/payments/{id}/releases", post(create))
-}
 
 /// Requests a release. Idempotent on `release_id`.
-async fn create(
+pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(order): Path<String>,

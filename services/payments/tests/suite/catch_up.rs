@@ -21,6 +21,8 @@ async fn buyers_pay_while_any_one_list_fails_and_health_names_it() {
         world.replace_responses(|_| None);
         world.until("it catches up", async || world.probe("/healthz").await == "ok\n").await;
         assert!(world.probe("/metrics").await.contains("\npayments_catch_up_seconds 0\n"));
+        let created = r#"payments_http_requests_total{listener="listen",method="POST",route="/v1/payments",status="201"} 1"#;
+        assert!(world.probe("/metrics").await.contains(created));
     }
 }
 

@@ -3,11 +3,9 @@
 
 use crate::support::world::{TOKEN, World, json_of, pause};
 use payments::database::Connection;
-use payments::dispute::DisputeStatus;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::process::Command;
 use testing::skip::{has, needs};
 use testing::wait::Deadline;
@@ -201,71 +199,6 @@ impl Session {
             String::from_utf8_lossy(&output.stderr)
         );
     }
-}
-
-/// The source of a file, or of the files directly in a directory, without unit tests.
-fn source(path: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
-    let files =
-        std::fs::read_dir(&path).map_or(vec![path], |files| files.map(|file| file.unwrap().path()).collect());
-    let texts = files.iter().filter(|file| file.is_file()).map(|file| std::fs::read_to_string(file).unwrap());
-    texts.map(|text| text.split("#[cfg(test)]").next().unwrap().to_owned()).collect()
-}
-
-/// The string literals of a source that consist of letters, dots and underscores.
-fn words(source: &str) -> impl Iterator<Item = &str> {
-    source
-        .split('"')
-        .filter(|word| word.len() > 2 && word.chars().all(|c| c.is_ascii_alphabetic() || "._".contains(c)))
-}
-
-#[tokio::test]
-async fn the_document_has_exactly_the_routes_error_codes_and_events_of_the_source() {
-    let world = World::start(&[], "").await;
-    let url = format!("http://{}/v1/openapi.json", world.service);
-    let document = json_of(&world.http.send("GET", &url, &[], String::new()).await.unwrap());
-    let api = source("src/api") + &source("src/api/openapi/mod.rs");
-
-    // axum cannot list its routes. It does list the methods of one, when it rejects another.
-    let mut routes = BTreeSet::new();
-    for path in api.split(".route(").skip(1).map(|call| call.split('"').nth(1).unwrap()) {
-        let url = format!("http://{}{}", world.service, path.replace(['{', '}'], ""));
-        let (response, headers) =
-            world.http.send_for_headers("TRACE", &url, &[], String::new()).await.unwrap();
-        assert_eq!(json_of(&response)["code"], "methodNotAllowed", "{path}");
-        let methods = headers["allow"].to_str().unwrap().split(',').filter(|method| *method != "HEAD");
-        routes.extend(methods.map(|method| format!("{method} {path}")));
-    }
-    assert_eq!(operations(&document).map(|(name, _)| name).collect::<BTreeSet<_>>(), routes);
-
-    // A code is the first string of a `Problem`, or any string in camel case.
-    let api = source("src/api");
-    let is_camel_case = |word: &&str| {
-        word.starts_with(char::is_lowercase)
-            && word.contains(char::is_uppercase)
-            && !word.contains(['.', '_'])
-    };
-    let mut codes: BTreeSet<&str> = words(&api).filter(is_camel_case).collect();
-    for constructor in ["Problem::new(", "Problem::rejected("] {
-        let arguments = api.split(constructor).skip(1).map(|call| call.split(')').next().unwrap());
-        codes.extend(arguments.filter_map(|arguments| arguments.split('"').nth(1)));
-    }
-    codes.extend(
-        [idempotency_key::Rejection::Reused, idempotency_key::Rejection::InProgress { status: 429 }]
-            .map(idempotency_key::Rejection::code),
-    );
-    let documented =
-        document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"].as_array().unwrap();
-    assert_eq!(documented.iter().map(|code| code.as_str().unwrap()).collect::<BTreeSet<_>>(), codes);
-    let paths = document["paths"].to_string();
-    codes.retain(|code| !paths.contains(&format!("`{code}`:")));
-    assert_eq!(codes, BTreeSet::from(["methodNotAllowed"]), "codes of no operation");
-
-    let events = source("src/shop_webhooks/events.rs");
-    let mut kinds: BTreeSet<String> =
-        words(&events).filter(|word| word.contains('.')).map(str::to_owned).collect();
-    kinds.extend(DisputeStatus::NAMES.map(|(_, name)| format!("dispute.{}", name.to_lowercase())));
-    assert_eq!(entries(&document["webhooks"]).map(|(kind, _)| kind.clone()).collect::<BTreeSet<_>>(), kinds);
 }
 
 #[tokio::test]

@@ -1,23 +1,23 @@
-//! The OpenAPI 3.1 document. Its schemas derive from the types; `tests/suite/openapi.rs` checks the
-//! operations against the service.
+//! The routes and their OpenAPI 3.1 document. Its schemas derive from the types; `tests/suite/openapi.rs`
+//! checks the operations against the service.
 
 mod errors;
 mod operations;
 mod schemas;
 mod webhooks;
 
-use super::{Api, MAX_BODY};
-use axum::Router;
+pub(super) use operations::routes;
+
+use super::MAX_BODY;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::routing::get;
+use axum::response::IntoResponse;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
 static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_string());
 
-pub(super) fn routes() -> Router<Api> {
-    let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache")];
-    Router::new().route("/v1/openapi.json", get(move || async move { (headers, DOCUMENT.as_str()) }))
+async fn show() -> impl IntoResponse {
+    ([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache")], DOCUMENT.as_str())
 }
 
 fn document() -> Value {
@@ -30,12 +30,11 @@ fn document() -> Value {
          - Errors are `application/problem+json`. After 429, 503 or a lost response, repeat the same request with the same ids.",
         MAX_BODY >> 10
     );
-    json!({
+    http_common::openapi::for_generators(json!({
         "openapi": "3.1.0",
         "info": {
             "title": "Lockstep payments",
             "version": "1",
-            "license": {"name": "Apache-2.0 OR MIT", "identifier": "Apache-2.0 OR MIT"},
             "description": description,
         },
         "servers": [{"url": "/"}],
@@ -48,5 +47,5 @@ fn document() -> Value {
                 "token": {"type": "http", "scheme": "bearer", "description": "A token from `[callers]` in the service's secrets file."},
             },
         },
-    })
+    }))
 }

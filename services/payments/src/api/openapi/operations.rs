@@ -1,7 +1,8 @@
-//! The OpenAPI descriptions of the endpoints.
+//! The table of the endpoints. Each row yields both a route and its OpenAPI description, so neither can exist
+//! without the other.
 
 use super::errors;
-use super::schemas::{date, of, string};
+use super::schemas::{date, named, of, string};
 use crate::api::checkouts::LONGEST_LIST;
 use crate::api::once::RULES;
 use crate::api::requests::{NewCheckout, NewOnboardingLink, NewPayOut, NewRefund, NewRelease, NewReversal};
@@ -10,8 +11,12 @@ use crate::api::responses::{
     Reversal, Statement,
 };
 use crate::api::values::{AccountName, Currency, Id};
+use crate::api::{self, Api, accounts, buyers, checkouts, pay_outs, refunds, releases};
 use crate::database::account_statements::{DEFAULT_PAGE_ENTRIES, MAX_PAGE_ENTRIES};
 use crate::links::SECRET;
+use axum::Router;
+use axum::handler::Handler;
+use axum::routing::{self, MethodRouter};
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
@@ -19,26 +24,36 @@ const IN_LINKS: &str =
     "The secret in the payment link. Required if the checkout has `buyer_email` or `return_url`.";
 const REPEATED: &str = "An identical request already created the resource. This is its current state.";
 
-/// A builder for an OpenAPI operation.
+/// An endpoint, and a builder for its description.
 struct Operation {
     method: &'static str,
     path: &'static str,
+    handler: MethodRouter<Api>,
     json: Value,
     parameters: Vec<Value>,
     errors: Vec<&'static str>,
 }
 
 impl Operation {
+    fn get<H: Handler<T, Api>, T: 'static>(path: &'static str, handler: H, id: &str, summary: &str) -> Self {
+        Self::new("get", path, routing::get(handler), id, summary)
+    }
+
+    fn post<H: Handler<T, Api>, T: 'static>(path: &'static str, handler: H, id: &str, summary: &str) -> Self {
+        Self::new("post", path, routing::post(handler), id, summary)
+    }
+
     /// An operation that needs a token and the database.
-    fn new(method: &'static str, path: &'static str, id: &str, summary: &str) -> Self {
+    fn new(
+        method: &'static str,
+        path: &'static str,
+        handler: MethodRouter<Api>,
+        id: &str,
+        summary: &str,
+    ) -> Self {
         let json = json!({"operationId": id, "summary": summary, "responses": {}});
-        Self {
-            method,
-            path,
-            json,
-            parameters: Vec::new(),
-            errors: vec!["unauthorized", "unavailable", "outcomeUnknown"],
-        }
+        let errors = vec!["unauthorized", "unavailable", "outcomeUnknown"];
+        Self { method, path, handler, json, parameters: Vec::new(), errors }
     }
 
     fn describe(mut self, description: &str) -> Self {
@@ -123,15 +138,25 @@ impl Operation {
     }
 }
 
-pub(super) fn paths() -> Value {
-    let mut paths = json!({});
-    for (tag, operations) in [
+/// All operations, by their tags.
+fn table() -> [(&'static str, Vec<Operation>); 4] {
+    [
         ("Payments", payments()),
         ("Pay-outs", pay_outs()),
         ("Accounts", accounts()),
         ("Without a token", public()),
-    ] {
-        for Operation { method, path, mut json, parameters, errors } in operations {
+    ]
+}
+
+pub(in crate::api) fn routes() -> Router<Api> {
+    let operations = table().into_iter().flat_map(|(_, operations)| operations);
+    operations.fold(Router::new(), |router, operation| router.route(operation.path, operation.handler))
+}
+
+pub(super) fn paths() -> Value {
+    let mut paths = json!({});
+    for (tag, operations) in table() {
+        for Operation { method, path, mut json, parameters, errors, .. } in operations {
             json["tags"] = json!([tag]);
             json["parameters"] = parameters.into();
             for (status, response) in errors::responses(&errors) {
@@ -146,7 +171,7 @@ pub(super) fn paths() -> Value {
 #[rustfmt::skip]
 fn payments() -> Vec<Operation> {
     vec![
-        Operation::new("post", "/v1/payments", "createCheckout", "Create a checkout")
+        Operation::post("/v1/payments", checkouts::create, "createCheckout", "Create a checkout")
             .describe("Send the buyer to its `payment_url`. Deliver when an order is `SUCCESS`: wait for the webhook, or poll.")
             .idempotent()
             .body::<NewCheckout>(&json!({
@@ -165,32 +190,32 @@ fn payments() -> Vec<Operation> {
             }))
             .returns::<Checkout>(200, REPEATED)
             .errors(&["reservedAccount", "checkoutExists", "orderExists", "amountTooSmall", "notVerified"]),
-        Operation::new("get", "/v1/checkouts", "listCheckouts", "List checkouts")
+        Operation::get("/v1/checkouts", checkouts::list, "listCheckouts", "List checkouts")
             .query("status", &of::<CheckoutStatus>(), "Only checkouts with this status.")
             .query("limit", &json!({"type": "integer", "minimum": 1, "maximum": LONGEST_LIST, "default": LONGEST_LIST}), "Checkouts per page.")
             .query("before", &of::<Id>(), "The `next` of the previous page.")
             .returns::<CheckoutPage>(200, "A page of the caller's checkouts."),
-        Operation::new("get", "/v1/checkouts/{id}", "getCheckout", "Get a checkout")
+        Operation::get("/v1/checkouts/{id}", checkouts::show, "getCheckout", "Get a checkout")
             .id("c-1")
             .returns::<Checkout>(200, "The checkout.")
             .errors(&["unknownPayment"]),
-        Operation::new("post", "/v1/checkouts/{id}/cancel", "cancelCheckout", "Cancel an unpaid checkout")
+        Operation::post("/v1/checkouts/{id}/cancel", checkouts::cancel, "cancelCheckout", "Cancel an unpaid checkout")
             .describe("Its orders fail with the code `cancelled`. A payment that still arrives is refunded.")
             .id("c-1")
             .idempotent()
             .returns::<Checkout>(200, "The checkout is cancelled, or had failed before.")
             .errors(&["unknownPayment", "alreadyPaid"]),
-        Operation::new("get", "/v1/payment-orders/{id}", "getPaymentOrder", "Get a payment order and its refunds")
+        Operation::get("/v1/payment-orders/{id}", checkouts::show_order, "getPaymentOrder", "Get a payment order and its refunds")
             .id("o-1")
             .returns::<PaymentOrder>(200, "The order.")
             .errors(&["unknownPayment"]),
-        Operation::new("get", "/v1/payments/{id}", "findPayment", "Get a checkout or an order")
+        Operation::get("/v1/payments/{id}", checkouts::show_either, "findPayment", "Get a checkout or an order")
             .describe("The id is that of a checkout, of an order, or the provider's id of a checkout session or payment.")
             .path_parameter("id", &string(), "o-1")
             .response(200, json!({"description": "The order for an order's id, otherwise the checkout.",
-                "content": {"application/json": {"schema": {"oneOf": [of::<Checkout>(), of::<PaymentOrder>()]}}}}))
+                "content": {"application/json": {"schema": named("CheckoutOrOrder")}}}))
             .errors(&["unknownPayment", "ambiguousId"]),
-        Operation::new("post", "/v1/payments/{id}/refunds", "createRefund", "Refund a payment order")
+        Operation::post("/v1/payments/{id}/refunds", refunds::create, "createRefund", "Refund a payment order")
             .describe("The id in the path is the order's. The seller is debited first, then the provider refunds the buyer.")
             .id("o-1")
             .idempotent()
@@ -199,7 +224,7 @@ fn payments() -> Vec<Operation> {
             .example(json!({"refund_id": "r-1", "payment_order_id": "o-1", "amount": "2.50", "currency": "EUR", "refund_status": "REQUESTED", "failure_reason": null}))
             .returns::<Refund>(200, REPEATED)
             .errors(&["unknownPayment", "notPaid", "disputed", "refundExists", "refundTooLarge"]),
-        Operation::new("post", "/v1/payments/{id}/releases", "createRelease", "Release the held money of a payment order")
+        Operation::post("/v1/payments/{id}/releases", releases::create, "createRelease", "Release the held money of a payment order")
             .describe("The id in the path is that of an order that was created with `hold`.")
             .id("o-1")
             .idempotent()
@@ -207,7 +232,7 @@ fn payments() -> Vec<Operation> {
             .returns::<PaymentOrder>(201, "The release is stored.")
             .returns::<PaymentOrder>(200, REPEATED)
             .errors(&["unknownPayment", "notHeld", "notPaid", "releaseExists", "releaseTooLarge"]),
-        Operation::new("get", "/v1/disputes/{id}", "getDispute", "Get a dispute")
+        Operation::get("/v1/disputes/{id}", pay_outs::show_dispute, "getDispute", "Get a dispute")
             .describe("The `dispute.*` webhooks carry its id.")
             .path_parameter("id", &string(), "dp_1")
             .returns::<Dispute>(200, "The dispute.")
@@ -218,7 +243,7 @@ fn payments() -> Vec<Operation> {
 #[rustfmt::skip]
 fn pay_outs() -> Vec<Operation> {
     vec![
-        Operation::new("post", "/v1/pay-outs", "createPayOut", "Pay a seller")
+        Operation::post("/v1/pay-outs", pay_outs::create, "createPayOut", "Pay a seller")
             .describe("The balance is checked after the response: a pay-out that exceeds it becomes `REFUSED`.")
             .idempotent()
             .body::<NewPayOut>(&json!({"pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR"}))
@@ -229,11 +254,11 @@ fn pay_outs() -> Vec<Operation> {
             }))
             .returns::<PayOut>(200, REPEATED)
             .errors(&["payOutsDisabled", "notPermitted", "reservedAccount", "notPayable", "notConnected", "wrongDestination", "payOutExists"]),
-        Operation::new("get", "/v1/pay-outs/{id}", "getPayOut", "Get a pay-out and its reversals")
+        Operation::get("/v1/pay-outs/{id}", pay_outs::show, "getPayOut", "Get a pay-out and its reversals")
             .id("p-1")
             .returns::<PayOut>(200, "The pay-out.")
             .errors(&["unknownPayOut"]),
-        Operation::new("post", "/v1/pay-outs/{id}/reversals", "createReversal", "Take money back from a connected account")
+        Operation::post("/v1/pay-outs/{id}/reversals", pay_outs::reverse, "createReversal", "Take money back from a connected account")
             .describe("The money returns to the seller's account in the wallet.")
             .id("p-1")
             .idempotent()
@@ -249,18 +274,18 @@ fn pay_outs() -> Vec<Operation> {
 fn accounts() -> Vec<Operation> {
     let limit = json!({"type": "integer", "minimum": 1, "maximum": MAX_PAGE_ENTRIES, "default": DEFAULT_PAGE_ENTRIES});
     vec![
-        Operation::new("get", "/v1/accounts/{account}", "getAccount", "Get a seller's verification level, debts and connected account")
+        Operation::get("/v1/accounts/{account}", accounts::show_account, "getAccount", "Get a seller's verification level, debts and connected account")
             .describe("A name that the service has never seen is an unverified account without debts.")
             .path_parameter("account", &string(), "alice")
             .returns::<Account>(200, "The account."),
-        Operation::new("post", "/v1/accounts/{account}/onboarding", "createOnboardingLink", "Create a link to the provider's form for a seller")
+        Operation::post("/v1/accounts/{account}/onboarding", accounts::onboard, "createOnboardingLink", "Create a link to the provider's form for a seller")
             .describe("The first request also creates the seller's connected account, and so does the first one after the provider has deleted it. Every request returns a new link.")
             .path_parameter("account", &of::<AccountName>(), "alice")
             .body::<NewOnboardingLink>(&json!({"return_url": "https://shop.example/seller", "refresh_url": "https://shop.example/seller/onboard", "country": "DE"}))
             .returns::<OnboardingLink>(201, "The link.")
             .example(json!({"url": "https://provider.example/setup/1", "expires_at": "2026-12-24T09:35:00.000Z", "connected_account": "acct_1"}))
             .errors(&["payOutsDisabled", "notPermitted", "unknownAccount", "reservedAccount", "wrongCountry", "providerRefused"]),
-        Operation::new("get", "/v1/accounts/{account}/statement", "getStatement", "Get a seller's statement")
+        Operation::get("/v1/accounts/{account}/statement", accounts::statement, "getStatement", "Get a seller's statement")
             .describe("It shows the payments of all callers, so with several callers only `admin_callers` may read it.")
             .path_parameter("account", &of::<AccountName>(), "alice")
             .query("currency", &of::<Currency>(), "Required unless the account has used exactly one currency.")
@@ -278,7 +303,7 @@ fn accounts() -> Vec<Operation> {
 fn public() -> Vec<Operation> {
     let page = json!({"description": "A page with the state of the payment. It reloads until the outcome is known.", "content": {"text/html": {"schema": string()}}});
     let redirect = |description: &str| json!({"description": description, "headers": {"Location": {"required": true, "schema": string()}}});
-    let mut webhook = Operation::new("post", "/v1/webhooks/{provider}", "receiveProviderEvent", "Receive an event of the provider")
+    let mut webhook = Operation::post("/v1/webhooks/{provider}", api::webhook, "receiveProviderEvent", "Receive an event of the provider")
         .describe("Only the provider calls this. The path ends with `provider.name` of the configuration.")
         .without_token()
         .path_parameter("provider", &string(), "sandbox")
@@ -287,12 +312,12 @@ fn public() -> Vec<Operation> {
         .response(204, json!({"description": "The event is stored."}))
         .errors(&["invalidWebhook", "unknownProvider", "bodyTooLarge"]);
     webhook.json["requestBody"] = json!({"required": true, "content": {"application/json": {"schema": {"type": "object"}}}});
-    let mut document = Operation::new("get", "/v1/openapi.json", "getOpenApi", "Get this document")
+    let mut document = Operation::get("/v1/openapi.json", super::show, "getOpenApi", "Get this document")
         .without_token()
         .response(200, json!({"description": "The document.", "content": {"application/json": {"schema": {"type": "object"}}}}));
     document.errors.clear();
     vec![
-        Operation::new("get", "/pay/{id}", "pay", "Send a buyer's browser to the provider's page")
+        Operation::get("/pay/{id}", buyers::pay, "pay", "Send a buyer's browser to the provider's page")
             .describe("This is a checkout's `payment_url`.")
             .without_token()
             .id("c-1")
@@ -300,7 +325,7 @@ fn public() -> Vec<Operation> {
             .response(303, redirect("To the provider's page."))
             .response(200, page.clone())
             .errors(&["unknownPayment"]),
-        Operation::new("get", "/return/{id}", "returnFromProvider", "Receive a buyer's browser from the provider's page")
+        Operation::get("/return/{id}", buyers::returned, "returnFromProvider", "Receive a buyer's browser from the provider's page")
             .without_token()
             .id("c-1")
             .query(SECRET, &string(), IN_LINKS)

@@ -33,6 +33,10 @@ pub(super) fn schemas() -> Value {
         "detail": {"type": "string", "description": "What is wrong and what to do, for people."},
         "field": {"type": "string", "description": "The field, parameter or header that is wrong."},
     }});
+    schemas["CheckoutOrOrder"] = json!({
+        "description": "A checkout, or an order, which has `payment_order_id`.",
+        "oneOf": [of::<responses::Checkout>(), of::<responses::PaymentOrder>()],
+    });
     schemas
 }
 

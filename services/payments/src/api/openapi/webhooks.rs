@@ -1,6 +1,6 @@
 //! The webhooks that shops receive.
 
-use super::schemas::{of, string};
+use super::schemas::of;
 use crate::api::responses::{AccountUpdate, Dispute, PayOut, PaymentOrder};
 use crate::api::values::Time;
 use serde_json::{Value, json};
@@ -34,11 +34,7 @@ const EVENTS: &[Event] = &[
     ("dispute.won", of::<Dispute>, "The sellers get back what the provider returns"),
 ];
 
-const SIGNATURE: &str = "`v1,` and the Base64 HMAC-SHA256 of `ID.TIMESTAMP.BODY`, as in Standard Webhooks. \
-    While a secret is rotated there are two, separated by a space.";
-
 pub(super) fn webhooks() -> Value {
-    let header = |name: &str, description: &str| json!({"name": name, "in": "header", "required": true, "schema": string(), "description": description});
     let webhook = |&(kind, data, summary): &Event| {
         let (mut timestamp, mut data) = (of::<Time>(), data());
         timestamp["description"] =
@@ -50,13 +46,10 @@ pub(super) fn webhooks() -> Value {
             json!({"type": "object", "required": ["data", "timestamp", "type"], "properties": properties});
         let operation = json!({
             "operationId": kind,
+            "tags": ["Webhooks"],
             "summary": summary,
             "security": [],
-            "parameters": [
-                header("webhook-id", "The same in every attempt: use it to ignore duplicates."),
-                header("webhook-timestamp", "The time of this attempt, in Unix seconds."),
-                header("webhook-signature", SIGNATURE),
-            ],
+            "parameters": http_common::webhooks::header_parameters(),
             "requestBody": {"required": true, "content": {"application/json": {"schema": schema}}},
             "responses": {
                 "2XX": {"description": "The event is delivered."},

@@ -37,6 +37,30 @@ impl Installation {
         })
     }
 
+    /// Generates the three clients in a copy of `clients/LANGUAGE`, and compiles them with the script `build`.
+    fn generated(language: &str, build: &str) -> Option<Self> {
+        let need =
+            "openapi-generator (apt-get install default-jdk-headless; pip install openapi-generator-cli)";
+        has(need, "openapi-generator-cli", &["version"]).then(|| {
+            let binaries = crate::support::binaries().display();
+            Self::by(&format!(
+                r#"cp -r "$ROOT"/clients/{language}/. .; LOCKSTEP_BINARIES='{binaries}' "$ROOT/scripts/client" {language} .; {build}"#
+            ))
+        })
+    }
+
+    /// Runs the program that tests a generated client with its helper: against scripted responses, then against a cluster.
+    fn check_helper(&self, program: &str, example: &str) {
+        succeed(
+            &mut self
+                .shell(&format!(r#"python3 -B "$ROOT/clients/python/tests/helpers.py" {program} outcomes"#)),
+        );
+        run_under_kills(
+            self.shell(&format!("{example} >&2; exec {program} failover")),
+            &[Some("web-1"), Some("web-2")],
+        );
+    }
+
     fn by(script: &str) -> Self {
         let installation = Self(TempDir::new().unwrap());
         succeed(&mut installation.shell(script));
@@ -95,13 +119,21 @@ pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
     (cluster, [("API", api), ("TOKEN", token), ("OTHER_TOKEN", other)])
 }
 
+/// The process that is killed in each round: a web node, or else the leading sequencer.
+const FIVE_KILLS: [Option<&str>; 5] = [Some("web-1"), None, Some("web-2"), None, Some("web-1")];
+
 /// Kills a process in each round of the client, which checks its own results.
-fn run_under_kills(mut client: Command) {
+fn run_under_kills(mut client: Command, victims: &[Option<&str>]) {
     let (mut market, variables) = start_market();
     let cluster = &mut market.cluster;
+    let configuration = cluster.configuration();
+    client.env(
+        "ADMIN",
+        format!("http://{}", configuration.extensions.admin[&configuration.node("web-1").unwrap().id]),
+    );
     let mut client = client.envs(variables).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(client.stdout.take().unwrap()).lines().map(Result::unwrap);
-    for web in [Some("web-1"), None, Some("web-2"), None, Some("web-1")] {
+    for web in victims {
         let leader = wait::found("a sequencer leads", || {
             cluster.poll().unwrap();
             cluster.board().leader().map(|status| cluster.board().name(status.node))
@@ -121,7 +153,7 @@ fn run_under_kills(mut client: Command) {
 fn their_types_and_calls_are_those_of_the_openapi_document() {
     if has_python() {
         let document = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&document, serde_json::to_vec(&web::openapi()).unwrap()).unwrap();
+        std::fs::write(&document, serde_json::to_vec(&web::published_openapi()).unwrap()).unwrap();
         succeed(Command::new(repository().join("clients/generate.py")).arg("--check").arg(document.path()));
     }
 }
@@ -129,7 +161,7 @@ fn their_types_and_calls_are_those_of_the_openapi_document() {
 #[test]
 fn the_python_client_has_each_request_executed_once_and_misses_nothing() {
     let Some(python) = Installation::python() else { return };
-    run_under_kills(python.shell(r#"exec python3 "$ROOT/clients/python/tests/failover.py""#));
+    run_under_kills(python.shell(r#"exec python3 "$ROOT/clients/python/tests/failover.py""#), &FIVE_KILLS);
 }
 
 #[test]
@@ -175,7 +207,34 @@ fn the_python_programs_of_the_manual_pass_pyright() {
 fn the_typescript_client_has_each_request_executed_once_and_misses_nothing() {
     let Some(typescript) = Installation::typescript() else { return };
     succeed(&mut typescript.shell(r#"node outcomes.mjs "$ROOT/clients/outcomes.json""#));
-    run_under_kills(typescript.shell("exec node failover.mjs"));
+    run_under_kills(typescript.shell("exec node failover.mjs"), &FIVE_KILLS);
+}
+
+#[test]
+fn the_generated_go_clients_compile_and_have_each_request_executed_once() {
+    let build = "export GOPROXY=off GOTOOLCHAIN=local; mkdir bin; go build -buildvcs=false -o bin ./...; go build -buildvcs=false ./...";
+    if has("Go 1.23 or later", "go", &["version"])
+        && let Some(go) = Installation::generated("go", build)
+    {
+        go.check_helper("bin/conformance", "bin/example me XBT");
+    }
+}
+
+#[test]
+fn the_generated_java_clients_compile_and_have_each_request_executed_once() {
+    // The generator's own jar contains Jackson, so the test needs no Maven repository.
+    let annotations = "/usr/share/java/jakarta-annotation-api.jar";
+    let build = format!(
+        r#"generator=$(python3 -c 'import openapi_generator_cli as it; print(it.__path__[0])')
+        echo "-cp classes:{annotations}:$generator/openapi-generator.jar" > options
+        javac @options -proc:none -d classes $(find . -name '*.java')"#
+    );
+    let need = "Java 17 (apt-get install default-jdk-headless libjakarta-annotation-api-java)";
+    if has(need, "bash", &["-c", &format!("javac -version && test -f {annotations}")])
+        && let Some(java) = Installation::generated("java", &build)
+    {
+        java.check_helper("java @options Conformance", "java @options Example me XBT");
+    }
 }
 
 #[test]

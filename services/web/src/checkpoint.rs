@@ -177,7 +177,7 @@ impl ExchangeState {
     pub(crate) fn save(&self, to: &mut Vec<u8>) {
         self.save_without_additions(to);
         self.wallet.save_additions(to);
-        self.history.tails.save(to);
+        self.save_logs(&self.history.tails, to);
         self.history.missing_until.save(to);
         self.wallet.sent.links.save(to);
         self.keyring.save(to);
@@ -191,7 +191,8 @@ impl ExchangeState {
         self.has_any_ids.save(to);
         self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
         self.directory.rules_7.save(to);
-        (self.history.checksums(), self.wallet.transfers.checksums()).save(to);
+        self.save_logs(&self.history.checksums(), to);
+        self.wallet.transfers.checksums().save(to);
         let references = &self.wallet.references;
         references.save(to);
         (references.heads(), references.checksums()).save(to);
@@ -206,6 +207,18 @@ impl ExchangeState {
         self.ledger.turnover.save(to);
     }
 
+    /// Serializes a table of logs. While a rollback to 0.5.0 is possible, the changes
+    /// of accounts are left out, because that release would reject the whole checkpoint. A restarted node then
+    /// rebuilds them.
+    fn save_logs<V: Persist>(&self, logs: &BTreeMap<LogKey, V>, to: &mut Vec<u8>) {
+        let is_saved = |key: &LogKey| {
+            self.rules.extends_web_checkpoints()
+                || !matches!(key, LogKey::AccountChanges(_) | LogKey::AccountMetadata(_))
+        };
+        let saved: Vec<_> = logs.iter().filter(|(key, _)| is_saved(key)).collect();
+        persist::write_map(to, saved.into_iter());
+    }
+
     /// Serializes the first part of a checkpoint, which is all that older checkpoints contain. (The history
     /// files of those checkpoints store ledger postings in an older, shorter record format.)
     pub(crate) fn save_without_additions(&self, to: &mut Vec<u8>) {
@@ -217,7 +230,7 @@ impl ExchangeState {
         self.wallet.save(to);
         self.place.save(to);
         self.executed.save(to);
-        self.history.logs.save(to);
+        self.save_logs(&self.history.logs, to);
         self.corrections.save(to);
         (self.knows_long_ids, self.has_long_ids).save(to);
         self.wallet.accounts.moved.save(to);

@@ -271,4 +271,6 @@ behaviours! {
     /// An order on the fast path that interrupts trading reports the auction's unfunded market buys at once, as the
     /// general path always has.
     checks_calls_on_fast_path since 10;
+    /// A web node's checkpoint covers the changes of accounts and the value dates. Earlier releases cannot read it.
+    extends_web_checkpoints since 10;
 }

@@ -41,7 +41,7 @@ impl Installation {
     fn generated(language: &str, build: &str) -> Option<Self> {
         let need =
             "openapi-generator (apt-get install default-jdk-headless; pip install openapi-generator-cli)";
-        has(need, "openapi-generator-cli", &["version"]).then(|| {
+        has(need, "bash", &["-c", "python3 -c 'import openapi_generator_cli' && openapi-generator-cli version"]).then(|| {
             let binaries = crate::support::binaries().display();
             Self::by(&format!(
                 r#"cp -r "$ROOT"/clients/{language}/. .; LOCKSTEP_BINARIES='{binaries}' "$ROOT/scripts/client" {language} .; {build}"#
@@ -213,7 +213,7 @@ fn the_typescript_client_has_each_request_executed_once_and_misses_nothing() {
 #[test]
 fn the_generated_go_clients_compile_and_have_each_request_executed_once() {
     let build = "export GOPROXY=off GOTOOLCHAIN=local; mkdir bin; go build -buildvcs=false -o bin ./...; go build -buildvcs=false ./...";
-    if has("Go 1.23 or later", "go", &["version"])
+    if has("Go 1.23 or later", "bash", &["-c", r"go version | grep -E 'go1\.(2[3-9]|[3-9][0-9])'"])
         && let Some(go) = Installation::generated("go", build)
     {
         go.check_helper("bin/conformance", "bin/example me XBT");

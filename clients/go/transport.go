@@ -1,4 +1,4 @@
-// Package lockstep adds the rules for retries to the generated client of the web API. Run `scripts/client go` first.
+// Package lockstep adds the rules for retries to the generated client of the web API. Run `scripts/sdk go` first.
 //
 // A call is repeated with the same ids, at one web node after the other, until it has an outcome. Test its error with errors.As
 // for *Rejected, *Unavailable and *OutcomeUnknown. Any other error from a write also leaves its outcome unknown.

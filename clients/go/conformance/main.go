@@ -167,7 +167,9 @@ func failover() {
 
 	configuration := admin.NewConfiguration()
 	configuration.Servers = admin.ServerConfigurations{{URL: os.Getenv("ADMIN")}}
-	operator := context.WithValue(ctx, admin.ContextAccessToken, "test")
-	found := must(admin.NewAPIClient(configuration).DefaultAPI.ListParticipants(operator).Search("me:savings").Execute())
+	// The transport waits until the restarted web node is current.
+	operator := &lockstep.Transport{Addresses: []string{os.Getenv("ADMIN")}, Token: "test", Patience: patience}
+	configuration.HTTPClient = &http.Client{Transport: operator}
+	found := must(admin.NewAPIClient(configuration).DefaultAPI.ListParticipants(ctx).Search("me:savings").Execute())
 	expect(len(found.Participants) == 1, found)
 }

@@ -148,8 +148,13 @@ public final class Conformance {
             expect(rejected.code.equals("offTick"), rejected);
         }
 
-        var operator = new lockstep.admin.ApiClient().setRequestInterceptor(request -> request.header("Authorization", "Bearer test"));
-        operator.updateBaseUri(System.getenv("ADMIN"));
+        // The helper's client waits until the restarted web node is current.
+        var operator = new lockstep.admin.ApiClient() {
+            @Override
+            public HttpClient getHttpClient() {
+                return new Lockstep(List.of(System.getenv("ADMIN")), "test", PATIENCE, PATIENCE, HttpClient.newBuilder()).getHttpClient();
+            }
+        };
         var found = new lockstep.admin.api.DefaultApi(operator).listParticipants("me:savings", null, null);
         expect(found.getParticipants().size() == 1, found);
     }

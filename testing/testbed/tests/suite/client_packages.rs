@@ -44,7 +44,7 @@ impl Installation {
         has(need, "bash", &["-c", "python3 -c 'import openapi_generator_cli' && openapi-generator-cli version"]).then(|| {
             let binaries = crate::support::binaries().display();
             Self::by(&format!(
-                r#"cp -r "$ROOT"/clients/{language}/. .; LOCKSTEP_BINARIES='{binaries}' "$ROOT/scripts/client" {language} .; {build}"#
+                r#"cp -r "$ROOT"/clients/{language}/. .; LOCKSTEP_BINARIES='{binaries}' "$ROOT/scripts/sdk" {language} .; {build}"#
             ))
         })
     }

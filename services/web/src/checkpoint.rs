@@ -205,6 +205,7 @@ impl ExchangeState {
         self.attributes.save(to);
         self.ledger.deposited_shares.save(to);
         self.ledger.turnover.save(to);
+        self.wallet.value_dates.save(to);
     }
 
     /// Serializes a table of logs. While a rollback to 0.5.0 is possible, the changes
@@ -362,6 +363,9 @@ impl ExchangeState {
             }
         } else {
             (self.attributes, self.ledger.deposited_shares, self.ledger.turnover) = from.read()?;
+        }
+        if !from.is_empty() {
+            self.wallet.value_dates = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =

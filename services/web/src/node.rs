@@ -423,7 +423,7 @@ fn trust(GatewayTls { authority, name }: &GatewayTls) -> anyhow::Result<TlsTrust
 
 /// Sizes the state from the engine's limits. Trades must be kept for as long as the engine can correct them,
 /// because a correction changes balances.
-fn limits(configuration: &Configuration) -> market::Limits {
+pub(crate) fn limits(configuration: &Configuration) -> market::Limits {
     let engine = &configuration.engine;
     let books = orders::Limits {
         open_orders: engine.resting_orders + 1,

@@ -50,6 +50,7 @@ mod order_table;
 mod outcome;
 mod rulebook;
 mod transfers;
+mod value_dates;
 
 pub use book::auction::Uncrossing;
 pub use books::{Books, LevelView, RestingOrder};
@@ -60,6 +61,7 @@ pub use order_table::{State, TrackedOrder};
 pub use outcome::{Fault, Inconsistent, Outcome, Part, Touched};
 pub use rulebook::{OrderQueue, keeps_priority};
 pub use transfers::{TransferDetails, TransferTracker};
+pub use value_dates::ValueDateTracker;
 
 /// The former name of [`OrderQueue`].
 #[deprecated(note = "renamed to `OrderQueue`")]

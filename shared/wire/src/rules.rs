@@ -243,6 +243,8 @@ behaviours! {
     /// Gateways and loggers can take events from the engine of their own process, and journals store events
     /// without the name and term of that engine.
     has_local_events since 10;
+    /// An operator can name the participants whose value dates count in past balances and reports.
+    grants_value_dates since 10;
     /// A gateway puts several short requests into one frame. Earlier releases cannot read such a frame.
     shares_frames since 10;
     /// The gateways' index of ids appends ascending ids, in files that earlier releases cannot read.

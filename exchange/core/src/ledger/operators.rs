@@ -88,8 +88,11 @@ impl Exchange {
     /// already set.
     pub(crate) fn set_ledger_rights(&mut self, command: &SetLedgerRights, context: &mut CommandContext<'_>) {
         let SetLedgerRights { participant, rights, act, .. } = *command;
-        let is_valid =
-            rights.bits & !(LedgerRights::CREDIT | LedgerRights::COORDINATE | LedgerRights::CUSTODY) == 0;
+        let known = LedgerRights::CREDIT
+            | LedgerRights::COORDINATE
+            | LedgerRights::CUSTODY
+            | if self.rules.grants_value_dates() { LedgerRights::VALUE_DATES } else { 0 };
+        let is_valid = rights.bits & !known == 0;
         let reason = match self.accounts.participant(participant) {
             _ if !is_valid || !self.rules.has_ledger_batches() => RejectReason::OutOfRange,
             None => RejectReason::UnknownParticipant,

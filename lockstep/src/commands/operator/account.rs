@@ -132,6 +132,10 @@ pub(crate) struct LedgerRightsArgs {
     /// this.
     #[arg(long)]
     custody: bool,
+    /// Let the value dates of the participant's future transfers count, so that it can book into past periods.
+    /// `lockstep import` and the payment service's repairs need this. Since rules version 10.
+    #[arg(long)]
+    value_dates: bool,
 }
 
 impl ToCommands for LedgerRightsArgs {
@@ -139,7 +143,8 @@ impl ToCommands for LedgerRightsArgs {
         let bit = |is_granted, bit| if is_granted { bit } else { 0 };
         let bits = bit(self.credit, LedgerRights::CREDIT)
             | bit(self.coordinate, LedgerRights::COORDINATE)
-            | bit(self.custody, LedgerRights::CUSTODY);
+            | bit(self.custody, LedgerRights::CUSTODY)
+            | bit(self.value_dates, LedgerRights::VALUE_DATES);
         let (participant, rights) = (ParticipantId(self.participant), LedgerRights { bits });
         Ok(vec![AdminCommand::of_extra(&SetLedgerRights { participant, rights, reserved: [0; 3], act })])
     }

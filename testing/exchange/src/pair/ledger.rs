@@ -240,7 +240,7 @@ impl Generator {
             return self.for_account(model, d, account);
         }
         if d.one_in(10) {
-            let (participant, rights) = (self.any_participant(d), LedgerRights { bits: d.below(9) as u8 });
+            let (participant, rights) = (self.any_participant(d), LedgerRights { bits: d.below(17) as u8 });
             return OwnedCommand::extra(&SetLedgerRights {
                 participant,
                 rights,

@@ -149,7 +149,8 @@ layouts! {
     /// The ledger privileges that an operator has granted a participant. Attached to the
     /// `VerificationChanged` that `SetLedgerRights` produces.
     LedgerRights {
-        /// A bit set of [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
+        /// A bit set of [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`], [`LedgerRights::CUSTODY`] and
+        /// [`LedgerRights::VALUE_DATES`].
         bits: u8,
     }
 }
@@ -230,7 +231,10 @@ impl LedgerRights {
     /// The participant may debit other participants' accounts, as the payment service does for pay-outs,
     /// refunds and disputes.
     pub const CUSTODY: u8 = 4;
-    /// All rights with their names.
+    /// The value dates of the participant's transfers count in balances and reports by value date. Since rules
+    /// version 10.
+    pub const VALUE_DATES: u8 = 8;
+    /// The rights of rules version 6 with their names.
     pub const NAMED: [(&str, u8); 3] =
         [("credit", Self::CREDIT), ("coordinate", Self::COORDINATE), ("custody", Self::CUSTODY)];
 
@@ -285,8 +289,8 @@ impl TransferRejected {
 
 impl std::fmt::Display for LedgerRights {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let names: Vec<_> =
-            Self::NAMED.into_iter().filter(|(_, right)| self.has(*right)).map(|(name, _)| name).collect();
+        let all = Self::NAMED.into_iter().chain([("value-dates", Self::VALUE_DATES)]);
+        let names: Vec<_> = all.filter(|(_, right)| self.has(*right)).map(|(name, _)| name).collect();
         match names[..] {
             [] => f.write_str("no ledger rights"),
             [only] => write!(f, "the ledger right {only}"),

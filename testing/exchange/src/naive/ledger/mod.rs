@@ -261,7 +261,7 @@ impl Model {
     }
 
     pub(super) fn set_ledger_rights(&mut self, c: &SetLedgerRights) -> Result<(), RejectReason> {
-        if c.rights.bits >= 8 {
+        if c.rights.bits >= if self.rules >= 10 { 16 } else { 8 } {
             return Err(RejectReason::OutOfRange);
         }
         self.announce_participant(c.participant, c.act)?;

@@ -59,7 +59,7 @@ pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Entry>, S
             in_balance: None,
             id: row.reference(id)?.to_owned(),
             kind,
-            amount: row.amount(amount, currency, conventions)?,
+            amount: row.required_amount(amount, currency, conventions)?,
             currency,
             fee: if has_fee { Some(row.amount(fee, currency, conventions)?) } else { None },
             date: row.date(date, conventions)?,
@@ -70,4 +70,23 @@ pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Entry>, S
     let mut entries = Vec::new();
     table.for_each_row(&mut text, |row| read(row).map(|entry| entries.push(entry)))?;
     Ok(entries)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_amount_is_an_error_and_not_zero() {
+        let with_amount = |amount: &str| {
+            let text =
+                format!("id,kind,amount,currency,date,fee\norder-1,payment,{amount},USD,2026-12-24,\n");
+            read(&mut std::io::Cursor::new(text), Spelling::default())
+        };
+        for amount in ["", " ", "-", "\"\""] {
+            let error = with_amount(amount).expect_err(amount).to_string();
+            assert!(error.starts_with("line 2: this row has no amount"), "{error}");
+        }
+        assert!(with_amount("0").is_ok_and(|entries| entries[0].amount.is_zero()));
+    }
 }

@@ -7,6 +7,8 @@
 
 use super::StatementError;
 use jiff::civil::Date;
+use jiff::tz::Offset;
+use jiff::{SignedDuration, Timestamp};
 use payments_values::money::{Amount, AmountError, Currency};
 
 /// The decimal separator.
@@ -55,14 +57,16 @@ pub fn is_shortened(cell: &str) -> bool {
 
 /// Parses scientific notation such as `1.25000E+03`, but only if it has enough digits to be exact to the
 /// currency's minor unit.
-fn exact_exponent(cell: &str, currency_digits: usize) -> Option<Amount> {
+fn exact_exponent(cell: &str, currency_digits: usize) -> Option<String> {
     let (mantissa, exponent) = cell.split_once(['E', 'e'])?;
     let exponent: usize = exponent.strip_prefix('+')?.parse().ok()?;
     let (whole, fraction) = mantissa.split_once(['.', ','])?;
     if fraction.len() < exponent.checked_add(currency_digits)? || !fraction.is_char_boundary(exponent) {
         return None;
     }
-    Amount::parse(&format!("{whole}{}.{}", &fraction[..exponent], &fraction[exponent..])).ok()
+    let is_number =
+        whole.trim_start_matches(['-', '+']).bytes().chain(fraction.bytes()).all(|b| b.is_ascii_digit());
+    is_number.then(|| format!("{whole}{}.{}", &fraction[..exponent], &fraction[exponent..]))
 }
 
 /// A number from a cell, split into its sign and a string of only digits, points and commas.
@@ -220,11 +224,27 @@ impl DecimalSignFinder {
 /// # Errors
 /// The cell holds no amount.
 pub fn parse_amount(cell: Cell<'_>, sign: DecimalSign) -> Result<Amount, StatementError> {
-    if matches!(clean(cell.text), "" | "-") {
+    if is_blank(cell.text) {
         return Ok(Amount::ZERO);
     }
+    let plain = parse_decimal(cell, sign, cell.currency.map_or(2, Currency::digits))?;
+    Amount::parse(&plain)
+        .map_err(|error| StatementError::at(cell.line, format!("{:?}: {error}", clean(cell.text))))
+}
+
+/// Whether a cell is empty, or has the dash that reports print in place of a number.
+pub(super) fn is_blank(cell: &str) -> bool {
+    matches!(clean(cell), "" | "-")
+}
+
+/// Rewrites a number in the form `-1234.56`. Scientific notation must be exact to `decimals` places.
+pub(super) fn parse_decimal(
+    cell: Cell<'_>,
+    sign: DecimalSign,
+    decimals: usize,
+) -> Result<String, StatementError> {
     let wrong = |why: String| StatementError::at(cell.line, format!("{:?}: {why}", clean(cell.text)));
-    if let Some(amount) = exact_exponent(clean(cell.text), cell.currency.map_or(2, Currency::digits)) {
+    if let Some(amount) = exact_exponent(clean(cell.text), decimals) {
         return Ok(amount);
     }
     if is_shortened(cell.text) {
@@ -250,9 +270,7 @@ pub fn parse_amount(cell: Cell<'_>, sign: DecimalSign) -> Result<Amount, Stateme
         let sign = if point == '.' { "a point" } else { "a comma" };
         return Err(wrong(format!("it is not a number, since this file writes {sign} before the fraction")));
     }
-    let amount = Amount::parse(&format!("{}.{fraction}", whole.replace(group, "")))
-        .map_err(|error| wrong(error.to_string()))?;
-    Ok(if number.is_negative { -amount } else { amount })
+    Ok(format!("{}{}.{fraction}", if number.is_negative { "-" } else { "" }, whole.replace(group, "")))
 }
 
 /// A parsed date whose order of day and month may still be unknown.
@@ -366,6 +384,57 @@ pub fn parse_date(cell: Cell<'_>, order: DateOrder) -> Result<Date, StatementErr
     })
 }
 
+/// Reads a date with an optional time of day, or Unix milliseconds. A time without an offset is in UTC.
+pub(super) fn parse_time(cell: Cell<'_>, order: DateOrder) -> Result<Timestamp, StatementError> {
+    let text = clean(cell.text);
+    let wrong = || {
+        let cause = format!("{text:?} is not a date or a time such as 2026-12-24 or 2026-12-24T09:30:00Z");
+        StatementError::at(cell.line, cause)
+    };
+    if let (12..=13, Ok(millis)) = (text.len(), text.parse()) {
+        return Timestamp::from_millisecond(millis).map_err(|_| wrong());
+    }
+    let date = parse_date(cell, order).map_err(|_| wrong())?;
+    let midnight = Offset::UTC.to_timestamp(date.into()).ok();
+    midnight
+        .zip(time_of_day(text))
+        .and_then(|(midnight, time)| midnight.checked_add(time).ok())
+        .ok_or_else(wrong)
+}
+
+/// The time from midnight UTC of a cell's date. Returns `None` if the cell has more than a date, and the rest is
+/// not understood: ignoring it could move a transfer into another month.
+fn time_of_day(text: &str) -> Option<SignedDuration> {
+    let is_only_date = |text: &str| text.bytes().filter(u8::is_ascii_digit).count() <= "20261224".len();
+    if let Some((_, fraction)) =
+        text.split_once(['.', ',']).filter(|(days, _)| days.len() == 5 && days.parse::<u32>().is_ok())
+    {
+        let part_of_day: f64 = format!("0.{fraction}").parse().ok().filter(|part| *part < 1.0)?;
+        return SignedDuration::try_from_secs_f64((part_of_day * 86_400.0).round()).ok();
+    }
+    let Some((before_colon, _)) = text.split_once(':') else {
+        return is_only_date(text).then_some(SignedDuration::ZERO);
+    };
+    let date = before_colon.trim_end_matches(|c: char| c.is_ascii_digit());
+    if !is_only_date(date) || !date.ends_with(|c: char| c == 'T' || c.is_whitespace()) {
+        return None;
+    }
+    let time = text[date.len()..].to_ascii_uppercase();
+    let (clock, rest) =
+        time.split_at(time.find(|c: char| !c.is_ascii_digit() && !":.,".contains(c)).unwrap_or(time.len()));
+    let (hour, minutes) = clock.split_once(':')?;
+    let (hour, rest): (u8, _) = (hour.parse().ok()?, rest.trim());
+    let (hour, zone) = match (rest.strip_prefix("AM"), rest.strip_prefix("PM")) {
+        (Some(zone), _) if hour <= 12 => (hour % 12, zone),
+        (_, Some(zone)) if hour <= 12 => (hour % 12 + 12, zone),
+        _ => (hour, rest),
+    };
+    let zone = zone.trim().trim_start_matches("UTC").trim_start_matches("GMT");
+    let zone = if zone.is_empty() { "Z" } else { zone };
+    let on_first_day: Timestamp = format!("1970-01-01T{hour:02}:{minutes}{zone}").parse().ok()?;
+    Some(on_first_day.as_duration())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -452,6 +521,40 @@ mod tests {
             let order = find_date_order(cells(&[text], "USD")).expect(text);
             let date = cells(&[text], "USD").next().map(|cell| parse_date(cell, order));
             assert_eq!(date, Some(Ok(jiff::civil::date(2026, 12, 24))), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_of_day_is_read_or_rejected_but_never_ignored() {
+        let read = |text| {
+            parse_time(Cell { line: 1, text, currency: None }, DateOrder::DayFirst)
+                .map(|time| time.to_string())
+        };
+        for text in [
+            "2026-12-24T22:30:00Z",
+            "2026-12-24 22:30",
+            "2026-12-25T00:30:00+02:00",
+            "2026-12-24 17:30:00.000 -0500",
+            "24/12/2026 10:30 pm",
+            "24.12.2026 22:30:00 UTC",
+            "Dec 24, 2026 10:30:00 PM",
+            "46380,9375",
+            "1798151400000",
+        ] {
+            assert_eq!(read(text).as_deref(), Ok("2026-12-24T22:30:00Z"), "{text}");
+        }
+        for text in ["24-OCT-2026", "24/10/2026 12:00 AM"] {
+            assert_eq!(read(text).as_deref(), Ok("2026-10-24T00:00:00Z"), "{text}");
+        }
+        for text in [
+            "",
+            "2026-12-24 22:30 EST",
+            "2026-12-24T2230",
+            "2026-12-24+01:00",
+            "2026-12-24 25:00",
+            "1798151400",
+        ] {
+            assert!(read(text).is_err(), "{text}");
         }
     }
 

@@ -105,6 +105,12 @@ impl Table {
         Some(Column(index))
     }
 
+    /// The normalised titles of all columns.
+    #[must_use]
+    pub fn titles(&self) -> &[String] {
+        &self.columns
+    }
+
     /// The columns whose normalised title contains `part`.
     pub fn columns_with<'a>(&'a self, part: &'a str) -> impl Iterator<Item = Column> + 'a {
         let columns = self.columns.iter().enumerate();
@@ -163,6 +169,11 @@ impl Row {
         Cell { line: self.line, text: self.cells.get(column.0).unwrap_or_default(), currency }
     }
 
+    /// All cells as they are written, including any beyond the header's columns.
+    pub fn cells(&self) -> impl Iterator<Item = &str> {
+        self.cells.iter()
+    }
+
     /// The text in a column; empty if there is none.
     #[must_use]
     pub fn text(&self, column: Option<Column>) -> &str {
@@ -198,6 +209,57 @@ impl Row {
     ) -> Result<Amount, StatementError> {
         let Some(column) = column else { return Ok(Amount::ZERO) };
         spelling::parse_amount(self.cell(column, Some(currency)), conventions.decimal_sign)
+    }
+
+    /// The amount in a column that every row must fill.
+    ///
+    /// # Errors
+    /// The cell is empty, or not a valid amount.
+    pub fn required_amount(
+        &self,
+        column: Option<Column>,
+        currency: Currency,
+        conventions: Conventions,
+    ) -> Result<Amount, StatementError> {
+        if spelling::is_blank(self.text(column)) {
+            return Err(StatementError::at(
+                self.line,
+                "this row has no amount: fill it in, or remove the row",
+            ));
+        }
+        self.amount(column, currency, conventions)
+    }
+
+    /// The number in a column in the form `-1234.56`, for a currency with any number of `decimals`. The cell may
+    /// contain the code of `currency`. Returns `None` if the column is absent or the cell is empty.
+    ///
+    /// # Errors
+    /// The cell is not a number.
+    pub fn decimal(
+        &self,
+        column: Option<Column>,
+        currency: Option<Currency>,
+        decimals: usize,
+        conventions: Conventions,
+    ) -> Result<Option<String>, StatementError> {
+        let cell =
+            column.map(|column| self.cell(column, currency)).filter(|cell| !clean(cell.text).is_empty());
+        cell.map(|cell| spelling::parse_decimal(cell, conventions.decimal_sign, decimals)).transpose()
+    }
+
+    /// The date in a column, with its time of day if it has one.
+    ///
+    /// # Errors
+    /// The cell is not a valid date or time.
+    pub fn time(
+        &self,
+        column: Option<Column>,
+        conventions: Conventions,
+    ) -> Result<jiff::Timestamp, StatementError> {
+        spelling::parse_time(
+            Cell { line: self.line, text: self.text(column), currency: None },
+            conventions.date_order,
+        )
     }
 
     /// The date in a column.

@@ -198,6 +198,35 @@ fn the_documented_queries_return_the_trades_and_orders() {
 }
 
 #[test]
+fn the_trial_balance_has_the_groups_of_the_command() {
+    let Some(python) = python() else { return };
+    let queries = [
+        "SET VARIABLE day = 1",
+        "CREATE MACRO precise(value, exact, name) AS value",
+        "CREATE MACRO files(path) AS TABLE SELECT 1 AS day, 'USD' AS currency, 'bank' AS account, -1006 AS balance, '' AS exact",
+        "CREATE TABLE balances AS SELECT 1 AS day, 'USD' AS currency, 1 AS available, 0 AS withheld, '' AS exact, range AS account, \
+         if(range < 6, [NULL, 'ann', 'users:a', 'users:b', 'clearing-x:1', 'to-paris'][range + 1], range || ':x') AS account_name \
+         FROM range(1006)",
+        query("trial balance"),
+    ];
+    let answers = ask(&python, Path::new("."), &queries.map(str::to_owned));
+    let groups = columns(&answers[4], &[1, 2]).into_iter().map(|row| row.join(" "));
+    assert_eq!(
+        groups.filter(|row| !row.starts_with(|c: char| c.is_ascii_digit())).collect::<Vec<_>>(),
+        [
+            "bank -1006",
+            "clearing-x:1 1",
+            "groups left out 3",
+            "numbered accounts 1",
+            "other accounts 1",
+            "to-paris 1",
+            "users:* 2",
+            "total 0"
+        ]
+    );
+}
+
+#[test]
 fn a_day_has_the_same_trades_for_readers_in_every_time_zone() {
     let Some(python) = python() else { return };
     let history = ExchangeHistory::draw(20_261_221, 10_000, 9);

@@ -7,6 +7,7 @@
 //! | `commands` | builds operator commands from user input |
 //! | `actions` | describes operator actions in plain language |
 //! | `trial_balance`, `spreadsheet` | sums balances by group of accounts for operators; CSV cells |
+//! | `period_report` | the trial balance for a period or by value date, and the form in which any trial balance is shown |
 
 #![forbid(unsafe_code)]
 
@@ -15,6 +16,7 @@ mod agenda;
 mod calendar_steps;
 pub mod commands;
 mod defined;
+pub mod period_report;
 pub mod spreadsheet;
 pub mod trial_balance;
 

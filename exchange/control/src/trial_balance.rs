@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{CurrencyId, InstrumentId};
 
-/// Customers choose names, and so could make any number of groups. Further ones count as other accounts.
+/// Customers choose names, and so could make any number of groups. Further ones share [`Group::LeftOut`].
 const MAX_GROUPS: usize = 1_000;
 /// The prefixes of the payment service's accounts and of transit accounts, through which money enters and leaves.
 const OPERATOR_PREFIXES: [&str; 3] = ["clearing-", "payments-", "to-"];
@@ -22,6 +22,7 @@ pub enum Asset {
 
 /// A group of accounts. Rows are listed in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Group {
     /// The accounts whose names have this prefix.
     Prefix(String),
@@ -29,6 +30,8 @@ pub enum Group {
     Numbered,
     /// The accounts that fit no other group.
     Other,
+    /// The accounts of all groups beyond the limit.
+    LeftOut,
     /// One account of the payment service, or one transit account.
     Operator(String),
     /// The house account that collects trading fees.
@@ -41,7 +44,7 @@ impl Group {
     /// Whether the balances in this group are those of customers.
     #[must_use]
     pub const fn is_customers(&self) -> bool {
-        matches!(self, Self::Prefix(_) | Self::Numbered | Self::Other)
+        matches!(self, Self::Prefix(_) | Self::Numbered | Self::Other | Self::LeftOut)
     }
 
     /// The group's name in a report.
@@ -51,6 +54,7 @@ impl Group {
             Self::Prefix(prefix) => format!("{prefix}*"),
             Self::Numbered => "numbered accounts".to_owned(),
             Self::Other => "other accounts".to_owned(),
+            Self::LeftOut => "groups left out".to_owned(),
             Self::Operator(name) => name.clone(),
             Self::Fees => "fees".to_owned(),
             Self::Bank => "bank".to_owned(),
@@ -131,7 +135,7 @@ impl TrialBalance {
         };
         let has_group =
             self.known.contains(key) || (self.known.len() < MAX_GROUPS && self.known.insert(key.to_owned()));
-        if has_group { group(key.to_owned()) } else { Group::Other }
+        if has_group { group(key.to_owned()) } else { Group::LeftOut }
     }
 
     /// The sums of one group in one asset.
@@ -221,6 +225,6 @@ mod tests {
             ]
         );
         let groups: BTreeSet<_> = (0..5_000).map(|number| report.group_of(&format!("{number}:x"))).collect();
-        assert!(groups.len() <= MAX_GROUPS && groups.contains(&Group::Other));
+        assert!(groups.len() <= MAX_GROUPS && groups.contains(&Group::LeftOut));
     }
 }

@@ -1,22 +1,38 @@
-//! `lockstep trial-balance`: every currency and asset by group of accounts, from an engine's state.
+//! `lockstep trial-balance`: every currency and asset by group of accounts. Balances at a log time come from an
+//! engine's state. A period, value dates and positions need the postings, which come from the loggers' events.
 
 use super::document::moment;
 use super::{Time, state_at_loggers};
 use crate::statement::escape;
 use engine::Exchange;
+use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject, iso};
 use exchange_control::spreadsheet;
-use exchange_control::trial_balance::{Asset, COLUMNS, Group, Row, TrialBalance};
-use serde_json::json;
+use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
+use node::Configuration;
+use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::path::PathBuf;
-use wire::{AccountId, Nanos};
+use wire::{AccountId, Nanos, Outbound};
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TrialBalanceArgs {
     /// A past time in UTC, as in 2026-12-31T23:59:59.999Z. Default: now.
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", group = "end")]
     at: Option<Time>,
+    /// The start of a period: a time in UTC, or a day such as 2026-03-01. Shows opening balances, debits, credits and
+    /// closing balances. This reads the whole log, as --before and --seq do.
+    #[arg(long, value_name = "TIME", value_parser = day_or_time)]
+    from: Option<Nanos>,
+    /// In place of --at: the first time or day that does not count, such as 2026-04-01.
+    #[arg(long, value_name = "TIME", value_parser = day_or_time, group = "end")]
+    before: Option<Nanos>,
+    /// Count each posting at its value date, if its sender had the right to set one.
+    #[arg(long, requires = "end")]
+    by_value_date: bool,
+    /// Repeat an earlier report: leave out what was booked after its position.
+    #[arg(long, value_name = "N")]
+    seq: Option<u64>,
     /// Show the accounts whose names have this prefix as one group. It can be repeated. Other accounts are grouped
     /// by their names up to the first colon.
     #[arg(long, value_name = "PREFIX")]
@@ -32,40 +48,90 @@ pub struct TrialBalanceArgs {
     json: bool,
 }
 
+fn day_or_time(text: &str) -> Result<Nanos, String> {
+    format!("{text}T00:00:00Z").parse().or_else(|_| text.parse()).map(|Time(time)| time)
+}
+
 impl TrialBalanceArgs {
     /// Runs the command.
     ///
     /// # Errors
     /// No logger responds, the log of that time is missing, or a total is not zero.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let replica =
-            state_at_loggers(&self.config, self.at.as_ref().map_or(Nanos(u64::MAX), |time| time.0))?;
-        let (exchange, sequence, stamped) =
-            (replica.machine(), replica.position().seq.0, moment(replica.stream_state().timestamp()));
-        let report = sum(exchange, self.group.clone());
-        let rows = report.rows(|asset| describe(exchange, asset).unwrap_or_default());
+        let configuration = Configuration::load(&self.config)?;
+        // `now` is parsed as the maximum time.
+        let before = self.before.or(self.at.map(|at| at.0.saturating_add(Nanos(1))));
+        let question = Question {
+            groups: self.group.clone(),
+            basis: if self.by_value_date { Basis::ValueDate } else { Basis::LogTime },
+            from: self.from,
+            before: before
+                .map(|before| if before == Nanos(u64::MAX) { node::Clock::start().now() } else { before }),
+            seq: self.seq.map(Outbound),
+        };
+        anyhow::ensure!(
+            question.before.is_none() || question.from <= question.before,
+            "--from is after the end"
+        );
+        let needs_postings = self.by_value_date || self.from.or(self.before).is_some() || self.seq.is_some();
+        let (report, frame) = if needs_postings {
+            (from_events(&configuration, &question)?, None)
+        } else {
+            let replica = state_at_loggers(&self.config, self.at.map_or(Nanos(u64::MAX), |time| time.0))?;
+            let (exchange, stamped) = (replica.machine(), replica.stream_state().timestamp());
+            let subject = Subject {
+                cluster: configuration.name.clone(),
+                basis: Basis::LogTime,
+                from: None,
+                before: question.before.unwrap_or(stamped.saturating_add(Nanos(1))),
+                seq: replica.outbound(),
+            };
+            let describe = |asset| describe(exchange, asset).unwrap_or_default();
+            (
+                Report::of_balances(subject, &sum(exchange, question.groups), describe),
+                Some((replica.position().seq.0, moment(stamped))),
+            )
+        };
         if self.json {
-            let row = |Row { asset, group, accounts, amounts: [debit, credit, balance] }| json!({ "asset": asset, "group": group, "accounts": accounts, "debit": debit, "credit": credit, "balance": balance });
-            let rows: Vec<_> = rows.into_iter().map(row).collect();
-            writeln!(
-                out,
-                "{:#}",
-                json!({ "sequence": sequence, "stamped": stamped, "balanced": report.is_balanced(), "rows": rows })
-            )?;
+            let mut document = to_json(&report);
+            if let Some((sequence, stamped)) = frame {
+                (document["sequence"], document["stamped"]) = (sequence.into(), stamped.into());
+            }
+            writeln!(out, "{document:#}")?;
         } else if self.csv {
-            for line in cells(rows) {
-                write!(out, "{}\r\n", line.map(|text| spreadsheet::cell(&text)).join(","))?;
+            let (titles, lines) = report.table_with_subject();
+            write!(out, "{}\r\n", titles.join(","))?;
+            for line in lines {
+                write!(
+                    out,
+                    "{}\r\n",
+                    line.iter().map(|text| spreadsheet::cell(text)).collect::<Vec<_>>().join(",")
+                )?;
             }
         } else {
-            writeln!(out, "after frame {sequence}, stamped {stamped}\n")?;
-            write_table(out, &cells(rows))?;
+            if let Some((sequence, stamped)) = frame {
+                writeln!(out, "after frame {sequence}, stamped {stamped}")?;
+            }
+            write_text(out, &report)?;
         }
         anyhow::ensure!(
-            report.is_balanced(),
+            report.is_balanced,
             "a total is not zero, so the state is damaged: halt trading, and run `lockstep replay` on each logger's log"
         );
         Ok(())
     }
+}
+
+#[cfg(feature = "web")]
+fn from_events(configuration: &Configuration, question: &Question) -> anyhow::Result<Report> {
+    web::Ledger::trial_balance_from_events(configuration, question, &|| true)
+}
+
+#[cfg(not(feature = "web"))]
+fn from_events(_: &Configuration, _: &Question) -> anyhow::Result<Report> {
+    anyhow::bail!(
+        "this program was built without web, which such a report needs: build it with its default features"
+    )
 }
 
 fn sum(exchange: &Exchange, groups: Vec<String>) -> TrialBalance {
@@ -100,24 +166,72 @@ fn describe(exchange: &Exchange, asset: Asset) -> Option<(String, u8)> {
     }
 }
 
-/// The header and the rows as text.
-fn cells(rows: Vec<Row>) -> Vec<[String; 6]> {
-    let line = |Row { asset, group, accounts, amounts: [debit, credit, balance] }| {
-        [asset, group, accounts.to_string(), debit, credit, balance]
-    };
-    [COLUMNS.map(str::to_owned)].into_iter().chain(rows.into_iter().map(line)).collect()
+fn to_json(report: &Report) -> Value {
+    let row = |Row { asset, group, accounts, amounts: [debit, credit, balance] }: &Row| json!({ "asset": asset, "group": group, "accounts": accounts, "debit": debit, "credit": credit, "balance": balance });
+    let period_row =
+        |PeriodRow { asset, group, amounts: [opening, debits, credits, closing], .. }: &PeriodRow| json!({ "asset": asset, "group": group, "opening": opening, "debits": debits, "credits": credits, "closing": closing });
+    let late =
+        |LatePosting { seq, booked, value_date, transaction_id, account, asset, amount }: &LatePosting| {
+            json!({
+                "seq": seq.0, "booked": booked, "value_date": value_date, "transaction_id": transaction_id,
+                "account": account, "asset": asset, "amount": amount,
+            })
+        };
+    let Subject { cluster, basis, from, before, seq } = &report.subject;
+    json!({
+        "cluster": cluster,
+        "basis": basis.name(),
+        "from": from.map(iso),
+        "before": iso(*before),
+        "seq": seq.0,
+        "balanced": report.is_balanced,
+        "rows": report.rows.iter().map(row).collect::<Value>(),
+        "period": report.period.iter().flatten().map(period_row).collect::<Value>(),
+        "late_count": report.late_count,
+        "late_postings": report.late.iter().map(late).collect::<Value>(),
+    })
 }
 
-fn write_table(out: &mut dyn Write, lines: &[[String; 6]]) -> io::Result<()> {
+fn write_text(out: &mut dyn Write, report: &Report) -> io::Result<()> {
+    let Subject { cluster, basis, from, before, seq } = &report.subject;
+    let (basis, from) = (
+        basis.name().replace('_', " "),
+        from.map_or_else(String::new, |from| format!(" from {},", iso(from))),
+    );
+    writeln!(out, "{cluster} by {basis},{from} before {}, up to seq {seq}\n", iso(*before))?;
+    let (titles, lines) = report.table();
+    write_table(out, &titles, 2, lines)?;
+    if report.late_count > 0 {
+        let (count, listed) = (report.late_count, report.late.len());
+        writeln!(out, "\n{count} postings were dated into the period after its end. The last {listed}:\n")?;
+        let line = |late: &LatePosting| {
+            [&late.booked, &late.value_date, &late.transaction_id, &late.account, &late.asset, &late.amount]
+                .map(String::clone)
+                .to_vec()
+        };
+        let titles = ["booked", "value_date", "transaction_id", "account", "asset", "amount"];
+        write_table(out, &titles, 5, report.late.iter().map(line).collect())?;
+    }
+    Ok(())
+}
+
+/// Writes a table whose first `texts` columns are aligned to the left, and the others to the right.
+fn write_table(
+    out: &mut dyn Write,
+    titles: &[&str],
+    texts: usize,
+    mut lines: Vec<Vec<String>>,
+) -> io::Result<()> {
+    lines.iter_mut().flatten().for_each(|cell| *cell = escape(cell));
+    lines.insert(0, titles.iter().map(|&title| title.to_owned()).collect());
     let width =
         |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or_default();
-    let widths: [usize; 6] = std::array::from_fn(width);
-    for [asset, group, numbers @ ..] in lines {
-        write!(out, "{asset:<0$}  {1:<2$}", widths[0], escape(group), widths[1])?;
-        for (number, width) in numbers.iter().zip(&widths[2..]) {
-            write!(out, "  {number:>width$}")?;
-        }
-        writeln!(out)?;
+    let widths: Vec<_> = (0..titles.len()).map(width).collect();
+    for line in &lines {
+        let cells = line.iter().zip(&widths).enumerate().map(|(column, (cell, &width))| {
+            if column < texts { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
+        });
+        writeln!(out, "{}", cells.collect::<Vec<_>>().join("  "))?;
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 //! and each posting cites its log position. Postings are streamed to the output, so memory use does not grow
 //! with their number.
 
+mod by_value_date;
 mod output;
 mod postings;
 
@@ -43,6 +44,13 @@ pub struct StatementArgs {
     /// history.
     #[arg(long, requires = "from")]
     from_snapshot: bool,
+    /// Select and order the postings by their value dates, where the sender had the right to set one. This replays
+    /// the log to its end, and holds the period's postings in memory.
+    #[arg(long, conflicts_with = "from_snapshot")]
+    by_value_date: bool,
+    /// Repeat an earlier statement: stop after the frame with this sequence number.
+    #[arg(long, value_name = "N", conflicts_with = "from_snapshot")]
+    up_to_frame: Option<u64>,
     /// The cluster's configuration, for the engine's limits; by default these have their default values.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -74,7 +82,11 @@ impl StatementArgs {
             None => fresh::<Exchange>(&limits)?,
         };
         let mut out = BufWriter::new(out);
-        self.write(&mut replica, from, to, &mut out)?;
+        if self.by_value_date {
+            self.write_by_value_date(&mut replica, from, to, &mut out)?;
+        } else {
+            self.write(&mut replica, from, to, &mut out)?;
+        }
         Ok(out.flush()?)
     }
 
@@ -99,7 +111,7 @@ impl StatementArgs {
         // The time of the closing balance. Initialise it with the time of the starting state (a snapshot, if
         // one was loaded), in case no frame is replayed after that.
         let mut closed_at = replica.stream_state().timestamp();
-        execute(replica, Span { log: &self.log, until: Seq(u64::MAX) }, |replica| {
+        execute(replica, self.span(), |replica| {
             let (exchange, at) = (replica.machine(), replica.position());
             let time = replica.stream_state().timestamp();
             if !until.includes(at.seq, time) {
@@ -127,11 +139,21 @@ impl StatementArgs {
             (last, closed_at) = (now, time);
             Ok(ControlFlow::Continue(()))
         })?;
-        let (_, currency) = found.with_context(|| {
-            format!("the log has no account {:?} until then, or no currency {}", self.account, self.currency)
-        })?;
+        let currency = self.require(found)?;
         writer.begin(opening.unwrap_or(last), decimals(replica.machine(), currency))?;
         Ok(writer.finish(last, closed_at, begun_at, replica)?)
+    }
+
+    fn span(&self) -> Span<'_> {
+        Span { log: &self.log, until: Seq(self.up_to_frame.unwrap_or(u64::MAX)) }
+    }
+
+    /// Returns the currency, if the replay has found the balance.
+    fn require(&self, found: Option<(AccountId, CurrencyId)>) -> anyhow::Result<CurrencyId> {
+        let missing = || {
+            format!("the log has no account {:?} until then, or no currency {}", self.account, self.currency)
+        };
+        found.map(|(_, currency)| currency).with_context(missing)
     }
 
     /// Resolves the requested account and currency. Returns `None` until both exist in the replayed state.

@@ -53,7 +53,8 @@ impl<'a> StatementWriter<'a> {
             );
         }
         let account = escape(account);
-        writeln!(self.out, "account {account}, {currency}\nopening {}\n", self.balance_text(opening))?;
+        let basis = if self.args.by_value_date { ", by value date" } else { "" };
+        writeln!(self.out, "account {account}, {currency}{basis}\nopening {}\n", self.balance_text(opening))?;
         self.row(["TIME", "FRAME", "CHAIN", "AMOUNT", "BALANCE", "CAUSE"])
     }
 
@@ -69,12 +70,14 @@ impl<'a> StatementWriter<'a> {
         if !self.args.json {
             let details =
                 details(posting).map(|(name, value)| format!(", {} {value}", name.replace('_', " ")));
-            let cause = posting.causes.join("; ") + &details.collect::<String>();
+            let late = if posting.is_late { ", booked after the period" } else { "" };
+            let cause = posting.causes.join("; ") + &details.collect::<String>() + late;
             return self.row([&time, &frame(at), &chain(at), &amount, &total, &escape(&cause)]);
         }
         let mut fields = json!({ "time": time, "frame": position(at), "amount": amount, "balance": total, "causes": posting.causes });
         let id = posting.transaction_id.as_deref().map(|id| ("transaction_id", id.into()));
-        id.into_iter().chain(details(posting)).for_each(|(name, value)| fields[name] = value);
+        let late = posting.is_late.then_some(("late", true.into()));
+        id.into_iter().chain(details(posting)).chain(late).for_each(|(name, value)| fields[name] = value);
         let comma = if std::mem::replace(&mut self.has_postings, true) { "," } else { "" };
         write!(self.out, "{comma}\n    {}", escape(&fields.to_string()))
     }
@@ -121,6 +124,9 @@ impl<'a> StatementWriter<'a> {
     }
 
     fn balance_json(&self, balance: Balance) -> Value {
+        if self.args.by_value_date {
+            return json!({ "balance": self.money(balance.total()), "basis": "value_date" });
+        }
         json!({
             "balance": self.money(balance.total()),
             "available": self.money(balance.cash.available.0),
@@ -133,6 +139,9 @@ impl<'a> StatementWriter<'a> {
         let [total, available, withheld] =
             [balance.total(), balance.cash.available.0, balance.cash.withheld.0]
                 .map(|amount| self.money(amount));
+        if self.args.by_value_date {
+            return format!("balance {total}");
+        }
         let (frame, chain) = (frame(balance.after), chain(balance.after));
         format!(
             "balance {total} ({available} available, {withheld} reserved) after frame {frame}, chain {chain}"

@@ -4,12 +4,12 @@ use crate::at::document::decimal;
 use anyhow::Context;
 use engine::Exchange;
 use engine::app::Replica;
-use orders::{TransferDetails, TransferTracker};
+use orders::{TransferDetails, TransferTracker, ValueDateTracker};
 use std::collections::BTreeMap;
 use wire::batch::MovementId;
 use wire::event::TradeSide;
 use wire::terms::{OperatorAction, Side, Transfer, TransferMode};
-use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData};
+use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData, Nanos, ParticipantId, SessionId};
 
 /// A change to the total balance (available plus reserved).
 #[derive(Clone, Debug, Default)]
@@ -19,12 +19,19 @@ pub(super) struct Posting {
     /// The client's id of the transfer, or the operator's id of the deposit or withdrawal.
     pub(super) transaction_id: Option<String>,
     pub(super) details: TransferDetails,
+    /// The value date, if its sender had the right to set one. This is known only if the replay began with the log.
+    pub(super) counts_at: Option<Nanos>,
+    /// Whether it was dated into the statement's period after that had ended.
+    pub(super) is_late: bool,
 }
 
 /// Finds the postings of one balance, frame by frame.
 #[derive(Debug, Default)]
 pub(super) struct PostingFinder {
     transfers: TransferTracker,
+    value_dates: ValueDateTracker,
+    /// The participant of each session and API key.
+    senders: BTreeMap<SessionId, ParticipantId>,
     /// Maps a `ClOrdId` key to the id as the client sent it, for ids too long to fit in the key. An entry is
     /// kept while its hold is open, or until the last leg of its multi-leg transfer has been read.
     long_ids: BTreeMap<ClOrdId, String>,
@@ -64,6 +71,11 @@ impl PostingFinder {
         let (mut postings, mut trades) = (Vec::new(), Posting { amount: change, ..Posting::default() });
         let mut apply = |event: &Event<'_>| {
             let data = event.data()?;
+            if let EventData::SessionAssigned(body) = data {
+                self.senders.insert(body.session, body.participant);
+            }
+            let counts_at =
+                self.value_dates.apply(event, &data, self.senders.get(&{ event.header().session }).copied());
             if !concerns(&data, account, currency) {
                 trades.causes.extend(trade(exchange, &data, account));
                 return Ok(());
@@ -72,7 +84,14 @@ impl PostingFinder {
             let id = transaction_id.as_deref().unwrap_or_default();
             if let Some((amount, cause)) = movement(exchange, &data, account, id) {
                 trades.amount -= amount;
-                postings.push(Posting { amount, causes: vec![cause], transaction_id, details });
+                postings.push(Posting {
+                    amount,
+                    causes: vec![cause],
+                    transaction_id,
+                    details,
+                    counts_at,
+                    is_late: false,
+                });
             }
             anyhow::Ok(())
         };

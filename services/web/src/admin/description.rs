@@ -86,6 +86,17 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
                     "groups",
                     "prefixes of account names, separated by commas, that each make a group. Other accounts are grouped by their names up to the first colon",
                 ),
+                (
+                    "startTime",
+                    "the start of a period, inclusive. Any time or `seq` makes the node read the whole log",
+                ),
+                ("endTime", "the end of the period, exclusive"),
+                ("at", "in place of `endTime`: the end of this millisecond"),
+                (
+                    "basis",
+                    "the time at which postings count: `log_time`, which is the default, or `value_date`",
+                ),
+                ("seq", "an earlier report's position of the log, to repeat that report"),
                 ("format", "`json`, which is the default, or `csv`"),
             ],
         ),

@@ -3,17 +3,21 @@
 use super::Admin;
 use super::reads::answers;
 use crate::api::fields::Fields;
-use crate::api::{Format, Problem, csv, json};
+use crate::api::{Code, Format, Problem, csv, json};
 use crate::json::amount;
+use crate::ledger::Ledger;
 use crate::state::ExchangeState;
 use crate::wallet::{Change, scan};
 use axum::extract::{RawQuery, State};
+use axum::http::StatusCode;
 use axum::response::Response;
-use exchange_control::trial_balance::{Asset, COLUMNS, Group, Row, Sums, TrialBalance};
+use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject};
+use exchange_control::trial_balance::{Asset, Group, Row, Sums, TrialBalance};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 use utoipa::ToSchema;
-use wire::{CurrencyId, Outbound};
+use wire::{CurrencyId, Nanos, Outbound};
 
 answers! {
     /// Every currency and asset by group of accounts.
@@ -22,15 +26,55 @@ answers! {
         seq: String,
         /// Whether every total is zero.
         balanced: bool,
-        /// For each asset, its groups and then their total.
+        /// The balances at the end: for each asset, its groups and then their total.
         rows: Vec<TrialBalanceRow>,
+        /// The figures of the period, in the same order. Empty without `startTime`.
+        period: Vec<TrialBalancePeriodRow>,
+        /// The number of postings that were dated into the period after its end.
+        late_count: i64,
+        /// The last 1000 of those postings, the newest first.
+        late_postings: Vec<TrialBalanceLatePosting>,
+    }
+
+    /// A group of accounts in one asset over a period.
+    struct TrialBalancePeriodRow {
+        /// The currency, or the symbol of an instrument's shares.
+        asset: String,
+        /// The group, or `total`.
+        group: String,
+        /// The balance at the start.
+        opening: String,
+        /// The sum of the debits, as a positive number.
+        debits: String,
+        /// The sum of the credits.
+        credits: String,
+        /// The balance at the end.
+        closing: String,
+    }
+
+    /// A posting that was dated into a period after its end.
+    struct TrialBalanceLatePosting {
+        /// Its position in the log.
+        seq: String,
+        /// Its log time, in ISO 8601.
+        booked: String,
+        /// Its value date, in ISO 8601.
+        value_date: String,
+        /// The id of its transfer or hold.
+        transaction_id: String,
+        /// The account.
+        account: String,
+        /// The currency.
+        asset: String,
+        /// The amount, which is negative for a debit.
+        amount: String,
     }
 
     /// The balances of a group of accounts in one asset.
     struct TrialBalanceRow {
         /// The currency, or the symbol of an instrument's shares.
         asset: String,
-        /// A prefix such as `users:*`, one account such as `fees` or `bank`, `numbered accounts`, `other accounts`, or `total`.
+        /// A prefix such as `users:*`, one account such as `fees` or `bank`, `numbered accounts`, `other accounts`, `groups left out` (those beyond 1000), or `total`.
         group: String,
         /// The number of balances that are not zero.
         accounts: i64,
@@ -108,16 +152,48 @@ pub(super) async fn sum(admin: &Admin, groups: Vec<String>, has_shares: bool) ->
     summed.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
-fn describe(state: &ExchangeState, asset: Asset) -> Option<(String, u8)> {
-    match asset {
-        Asset::Currency(id) => {
-            state.ledger.currency(id).map(|currency| (currency.code.to_string(), currency.decimals))
+fn read_question(fields: &mut Fields) -> Result<Question, Problem> {
+    let groups = fields.text("groups")?.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
+    let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
+    let (from, seq) = (fields.time("startTime")?, fields.id("seq")?.map(Outbound));
+    let wrong = |field, detail: &str| Err(Problem::rule(field, Code::InvalidTime, detail));
+    let before = match (fields.time("endTime")?, fields.time("at")?) {
+        (Some(_), Some(_)) => return wrong("at", "give either at or endTime"),
+        (None, None) if basis == Basis::ValueDate => {
+            return wrong("endTime", "a report by value date needs endTime or at");
         }
-        Asset::Shares(id) => state
-            .orders
-            .instrument(id)
-            .map(|known| ({ known.terms.symbol }.to_string(), known.terms.quantity_decimals())),
+        (end, at) => end.or(at.map(|at| at.saturating_add(Nanos::MILLI))),
+    };
+    if from.zip(before).is_some_and(|(from, before)| from > before) {
+        return wrong("startTime", "startTime is after the end");
     }
+    Ok(Question { groups, basis, from, before, seq })
+}
+
+async fn report_of_present(admin: &Admin, groups: Vec<String>) -> Report {
+    let (balances, seq) = sum(admin, groups, true).await;
+    let (state, cluster) = (admin.app.state(), admin.app.configuration.name.clone());
+    let before = state.history.time.saturating_add(Nanos(1));
+    let subject = Subject { cluster, basis: Basis::LogTime, from: None, before, seq };
+    Report::of_balances(subject, &balances, |asset| state.ledger.describe(&state.orders, asset))
+}
+
+async fn report_of_past(admin: &Admin, question: Question) -> Result<Report, Problem> {
+    /// A report reads the whole log and holds all balances in memory, so only one is made at a time.
+    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    let turn = TURN.lock().await;
+    // The request owns `waiting`, which is dropped if the client disconnects.
+    let (app, waiting) = (Arc::clone(&admin.app), Arc::new(()));
+    let client = Arc::downgrade(&waiting);
+    let question = Question { seq: Some(question.seq.unwrap_or(app.state().place.outbound)), ..question };
+    let made = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        Ledger::trial_balance_from_events(&app.configuration, &question, &|| client.strong_count() > 0)
+    });
+    let report = made.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+    report.map_err(|error| {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::HistoryUnavailable, format!("{error:#}"))
+    })
 }
 
 pub(super) async fn trial_balance(
@@ -125,27 +201,58 @@ pub(super) async fn trial_balance(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let groups = fields.text("groups")?.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
+    let question = read_question(&mut fields)?;
     let format = fields.word("format", &[("json", Format::Json), ("csv", Format::Csv)])?;
     fields.finish()?;
-    let (report, position) = sum(&admin, groups, true).await;
-    let row = |Row { asset, group, accounts, amounts: [debit, credit, balance] }| TrialBalanceRow {
-        asset,
-        group,
-        accounts,
-        debit,
-        credit,
-        balance,
+    let report = match question {
+        Question { from: None, before: None, seq: None, groups, .. } => {
+            report_of_present(&admin, groups).await
+        }
+        question => report_of_past(&admin, question).await?,
     };
-    let rows: Vec<_> = report
-        .rows(|asset| describe(&admin.app.state(), asset).unwrap_or_default())
-        .into_iter()
-        .map(row)
-        .collect();
-    Ok(match format {
-        Some(Format::Csv) => csv::response("trial-balance", &COLUMNS, &rows, None),
-        _ => json(&TrialBalanceReport { seq: position.to_string(), balanced: report.is_balanced(), rows }),
-    })
+    if matches!(format, Some(Format::Csv)) {
+        let (titles, lines) = report.table_with_subject();
+        let records: Vec<BTreeMap<_, _>> =
+            lines.into_iter().map(|line| titles.iter().zip(line).collect()).collect();
+        return Ok(csv::response("trial-balance", &titles, &records, None));
+    }
+    Ok(json(&TrialBalanceReport::from(report)))
+}
+
+impl From<Report> for TrialBalanceReport {
+    fn from(report: Report) -> Self {
+        let row = |Row { asset, group, accounts, amounts: [debit, credit, balance] }| TrialBalanceRow {
+            asset,
+            group,
+            accounts,
+            debit,
+            credit,
+            balance,
+        };
+        let period_row =
+            |PeriodRow { asset, group, amounts: [opening, debits, credits, closing], .. }| {
+                TrialBalancePeriodRow { asset, group, opening, debits, credits, closing }
+            };
+        let late = |LatePosting { seq, booked, value_date, transaction_id, account, asset, amount }| {
+            TrialBalanceLatePosting {
+                seq: seq.to_string(),
+                booked,
+                value_date,
+                transaction_id,
+                account,
+                asset,
+                amount,
+            }
+        };
+        Self {
+            seq: report.subject.seq.to_string(),
+            balanced: report.is_balanced,
+            rows: report.rows.into_iter().map(row).collect(),
+            period: report.period.into_iter().flatten().map(period_row).collect(),
+            late_count: report.late_count.cast_signed(),
+            late_postings: report.late.into_iter().map(late).collect(),
+        }
+    }
 }
 
 pub(super) async fn business(State(admin): State<Arc<Admin>>) -> Response {

@@ -42,6 +42,7 @@ pub(super) fn needing_state() -> Vec<Route> {
         (Read, routes!(wallet::reads::postings)),
         (Read, routes!(wallet::reads::transfer)),
         (Read, routes!(wallet::reads::holds)),
+        (Read, routes!(wallet::import_check::check)),
         (Read, routes!(wallet::clusters::sent)),
         (Trade, routes!(orders::place)),
         (Trade, routes!(orders::change)),

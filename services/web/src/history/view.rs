@@ -404,6 +404,25 @@ impl<R: Record> LogView<R> {
     }
 }
 
+impl LogView<u8> {
+    /// Reads a small value from anywhere in a log of bytes. Unlike [`Self::range`], it does not decode and cache
+    /// the whole block, which would be wasted on reads that are far apart.
+    ///
+    /// # Errors
+    /// The node lacks the bytes, or the file cannot be read.
+    pub(crate) fn value_at<T: zerocopy::FromBytes>(&self, offset: u64) -> io::Result<T> {
+        let len = size_of::<T>() as u64;
+        self.records_read.fetch_add(RECORDS_PER_ACCESS, Ordering::Relaxed);
+        let bytes = match &self.file {
+            Some(file) if offset >= self.first && offset + len <= self.written => {
+                file.read(offset..offset + len)?
+            }
+            _ => self.range(offset, len)?,
+        };
+        T::read_from_bytes(&bytes).map_err(|_| MissingHistory::error())
+    }
+}
+
 fn read_records<R: Record>(file: &CheckedFile, begin: u64, end: u64) -> io::Result<Vec<R>> {
     let len = size_of::<R>() as u64;
     let bytes = file.read(begin * len..end * len)?;

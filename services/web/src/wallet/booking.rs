@@ -16,7 +16,7 @@ use wire::event::{
     RejectReason, TransferRejected,
 };
 use wire::terms::{HoldAction, Transfer, TransferMode};
-use wire::{AccountId, Attachments, ClOrdId, CurrencyId, ExtraEvent, Money, ParticipantId};
+use wire::{AccountId, Attachments, ClOrdId, CurrencyId, ExtraEvent, Money, Nanos, ParticipantId};
 
 /// State carried over from a request's first event to its later ones.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,6 +39,8 @@ pub(super) struct Booking<'a> {
     /// The participant that the request counts as coming from. Request ids are unique per participant.
     requester: Option<ParticipantId>,
     blank: Posting,
+    /// The value date of the event's postings, if there is one that counts.
+    value_date: Option<Nanos>,
     /// Set if the event is a compact one, which reports several transfers at once. `ledger` has already
     /// applied all of them, so its balances can be ahead of the transfer being booked.
     compact: Option<CompactTransfers<'a>>,
@@ -68,8 +70,9 @@ impl<'a> Booking<'a> {
             fingerprint: step.map_or(0, |step| step.fingerprint),
             ..Posting::blank(header.timestamp, wallet.positions.of_event(event, data))
         };
+        let value_date = wallet.value_dates.tracker.apply(event, data, requester);
         let mut booking =
-            Self { wallet, ledger, history, attachments, step, requester, blank, compact: None };
+            Self { wallet, ledger, history, attachments, step, requester, blank, value_date, compact: None };
         if let Some(id) = booking.book(data) {
             booking.executed(id);
         }
@@ -94,6 +97,7 @@ impl<'a> Booking<'a> {
             step: None,
             requester,
             blank,
+            value_date: None,
             compact: Some(transfers),
         };
         for (body, _) in transfers.iter() {
@@ -156,7 +160,11 @@ impl<'a> Booking<'a> {
     fn push(&mut self, owner: ParticipantId, posting: Posting) -> Place {
         let number = self.history.end(LogKey::Postings(owner));
         let (previous, nth) = self.wallet.accounts.post(&posting, number);
-        self.wallet.append(self.history, owner, number, Posting { previous, nth, ..posting });
+        let posting = Posting { previous, nth, ..posting };
+        self.wallet.append(self.history, owner, number, posting);
+        if let Some(date) = self.value_date {
+            self.wallet.value_dates.add(self.history, number, &posting, date);
+        }
         if !self.wallet.changed.contains(&owner) {
             self.wallet.changed.push(owner);
         }

@@ -7,6 +7,8 @@
 //! |---|---|
 //! | `accounts` | names, owners and balances, in memory |
 //! | `postings` | every balance change, in one log per participant; past balances |
+//! | `value_dates`, `dated_past` | the index of postings whose value dates count; balances and history by value date |
+//! | `period_replay` | the trial balance for a period, from the loggers' events |
 //! | `booking`, `positions` | turn events into postings, and assign their log positions |
 //! | `trades` | the postings of trades |
 //! | `details` | metadata and other attachments of requests |
@@ -21,13 +23,16 @@
 //!
 //! # Invariants
 //! - An account's memory use does not depend on its transfers. Everything that grows with transfers is on
-//!   disk, except for one record number per 256 postings of an account, and the id of each reversed transfer.
+//!   disk, except for one record number per 256 postings of an account, one summary per 64 postings
+//!   whose value dates count, and the id of each reversed transfer.
 //! - Like the rest of the history, the logs are a deterministic function of the events.
 
 mod accounts;
 mod booking;
+mod dated_past;
 mod details;
 mod holds;
+mod period_replay;
 mod positions;
 mod postings;
 mod recent_ids;
@@ -41,8 +46,10 @@ mod tests;
 mod trades;
 mod transfers;
 mod upgrade;
+mod value_dates;
 
 pub(crate) use accounts::{Accounts, Funds};
+pub(crate) use dated_past::{DatedEntry, DatedPast};
 pub(crate) use details::{Details, DetailsLog};
 pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind};
 pub(crate) use retention::{remove_postings, transit_postings_after};
@@ -62,6 +69,7 @@ use sent_money::SentMoney;
 use smol_str::{SmolStr, ToSmolStr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use value_dates::ValueDates;
 use wire::event::Event;
 use wire::{AccountId, AccountName, ClOrdId, Money, Outbound, ParticipantId};
 
@@ -73,6 +81,7 @@ pub(crate) struct Wallet {
     pub(crate) references: TransferIndex,
     pub(crate) holds: OpenHolds,
     pub(crate) sent: SentMoney,
+    pub(crate) value_dates: ValueDates,
     /// The requests that were reversed.
     pub(crate) reversed: BTreeSet<(ParticipantId, ClOrdId)>,
     /// The cross-cluster transfers that were settled under a different id by a repair, which reconciles two
@@ -103,6 +112,7 @@ impl Default for Wallet {
             references: TransferIndex::new(transfers::Keys::References),
             holds: OpenHolds::default(),
             sent: SentMoney::default(),
+            value_dates: ValueDates::default(),
             reversed: BTreeSet::new(),
             repaired: BTreeMap::new(),
             custodians: BTreeSet::new(),

@@ -171,13 +171,15 @@ impl Posting {
     /// The amount by which this posting increases the total balance (available plus reserved), or 0 if it
     /// does not.
     pub(super) fn credit(&self) -> u128 {
-        use PostingKind::{Correction, Deposit, Fee, Leg, Post, Trade, Transfer};
-        let amount = u128::try_from({ self.amount }.0).unwrap_or(0);
-        if matches!(self.kind, Deposit | Transfer | Post | Leg | Trade | Fee | Correction) {
-            amount
-        } else {
-            0
-        }
+        u128::try_from(self.change()).unwrap_or(0)
+    }
+
+    /// The change of the total balance, which is 0 if the posting only reserves or releases money.
+    pub(super) fn change(&self) -> i128 {
+        use PostingKind::{Correction, Deposit, Fee, Leg, Post, Trade, Transfer, Withdrawal};
+        let moves_money =
+            matches!(self.kind, Deposit | Withdrawal | Transfer | Post | Leg | Trade | Fee | Correction);
+        if moves_money { self.amount.0 } else { 0 }
     }
 
     /// The available and reserved balance after this posting together.
@@ -235,7 +237,7 @@ pub(crate) struct AccountPast {
 
 impl AccountPast {
     /// A balance's last posting for which `is_behind` is false, with its record number.
-    fn last_before(
+    pub(super) fn last_before(
         &self,
         chain: &PostingChain,
         is_behind: IsBehind<'_>,
@@ -264,15 +266,6 @@ impl AccountPast {
             next = posting.previous;
         }
         Ok(None)
-    }
-
-    /// The last posting of each balance before a moment.
-    ///
-    /// # Errors
-    /// The files cannot be read.
-    pub(crate) fn balances(&self, is_behind: IsBehind<'_>) -> io::Result<Vec<Posting>> {
-        let last = |chain| self.last_before(chain, is_behind).transpose();
-        self.chains.iter().filter_map(last).map(|found| found.map(|(_, posting)| posting)).collect()
     }
 
     /// A page of the account's postings, newest first, from the point defined by `is_behind` back to `start`.

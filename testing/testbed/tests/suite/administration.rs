@@ -483,7 +483,22 @@ fn the_trial_balance_is_the_same_from_an_engine_and_a_web_node_and_the_overview_
         "EUR,total,4,30000.000000,30000.000000,0.000000",
         "AMZN,users:*,1,0,5,5",
     ] {
-        assert!(table.contains(&format!("{line}\r\n")), "{line}: {table}");
+        assert!(table.contains(&format!("{line},")), "{line}: {table}");
+    }
+    let period = operator.get("/admin/v1/trialBalance?startTime=2020-01-01").body;
+    assert_eq!(
+        (&period["rows"], &period["balanced"]),
+        (&rows(), &json!(true)),
+        "the postings add up to the engine's state"
+    );
+    let seq = period["seq"].as_str().unwrap();
+    let table =
+        venue.0.cluster.console(&["trial-balance", "--csv", "--from", "2020-01-01", "--seq", seq]).unwrap();
+    for line in [
+        "EUR,'=users:*,0.000000,20040.000000,30000.000000,9960.000000,0,",
+        "EUR,bank,0.000000,30000.000000,0.000000,-30000.000000,0,",
+    ] {
+        assert!(table.contains(line), "{line}: {table}");
     }
     let business = operator.get("/admin/v1/business").body;
     let euros =

@@ -13,6 +13,7 @@
 //! | `executed`, `problems` | success and error responses to writes |
 //! | `answers` | accounts, postings and transfers in JSON |
 //! | `reads`, `lookup`, `holds` | the read endpoints; lookup of requests by id; lists of open holds |
+//! | `import_check` | what an import must know before it sends anything |
 //! | `position` | read consistency |
 //! | `clusters`, `links` | cross-cluster transfers: between unlinked clusters; fenced by a link, with repairs |
 
@@ -23,6 +24,7 @@ mod executed;
 mod expired;
 pub(super) mod groups;
 pub(crate) mod holds;
+pub(super) mod import_check;
 pub(super) mod links;
 mod lookup;
 pub(crate) mod position;

@@ -1,7 +1,8 @@
 //! The ledger's read endpoints: accounts, past balances, postings and transfers.
 
 use super::answers::{
-    Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, entry_views, posting_views,
+    Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, amount_of, entry_views,
+    posting_views,
 };
 use super::holds::{HoldsPage, Paging};
 use super::lookup::find_with_position;
@@ -19,12 +20,13 @@ use crate::api::{Format, PageSize, csv, history_unavailable, includes_all, json}
 use crate::app::App;
 use crate::history::LogKey;
 use crate::state::ExchangeState;
-use crate::wallet::{AccountPast, Posting, Statement};
+use crate::wallet::{AccountPast, DatedEntry, DatedPast, Posting, Statement};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
+use exchange_control::period_report::Basis;
 use std::io;
 use std::sync::Arc;
-use wire::{AccountId, Nanos, Outbound};
+use wire::{AccountId, Nanos, Outbound, ParticipantId};
 
 /// Runs a history read on a blocking thread. It may be slow, and the calling thread serves all keys.
 pub(super) async fn read_files<T: Send + 'static>(
@@ -39,14 +41,23 @@ pub(super) async fn read_files<T: Send + 'static>(
 pub(super) struct PastPoint {
     seq: Option<Outbound>,
     end: Option<Nanos>,
+    pub(super) basis: Basis,
 }
 
 impl PastPoint {
-    /// Reads the parameters `at` and `seq`. `None` means that the client wants the current balances.
+    /// Reads the parameters `at`, `seq` and `basis`. `None` means that the client wants the current balances.
     pub(super) fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
         let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
         let seq = requests::position(fields, "seq")?.map(Outbound);
-        Ok((end.is_some() || seq.is_some()).then_some(Self { seq, end }))
+        let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
+        if basis == Basis::ValueDate && end.is_none() {
+            return Err(Problem::rule(
+                "at",
+                Code::InvalidTime,
+                "a balance by value date needs the time `at`",
+            ));
+        }
+        Ok((end.is_some() || seq.is_some()).then_some(Self { seq, end, basis }))
     }
 
     /// Waits until the state has reached this moment, so that its balances are final.
@@ -63,30 +74,35 @@ impl PastPoint {
         self.seq.map_or(state.place.outbound, |seq| seq.min(state.place.outbound))
     }
 
-    /// Whether a posting comes after this moment, or after its `position`.
-    pub(super) fn precedes(self, posting: &Posting, position: Outbound) -> bool {
-        self.end.is_some_and(|end| { posting.at } >= end) || { posting.event } > position
+    /// The postings before this time count.
+    pub(super) fn end(self) -> Nanos {
+        self.end.unwrap_or(Nanos(u64::MAX))
     }
 
     /// The accounts with their balances as of this moment.
     async fn accounts(
         self,
         app: &App,
+        trader: Trader,
         accounts: &[AccountId],
     ) -> Result<(Vec<WalletAccount>, Outbound), Problem> {
-        let (mut past, chains, position) = {
+        let (past, indices, position) = {
             let state = app.state();
             let position = self.position(&state);
             let Some(first) = accounts.first() else { return Ok((Vec::new(), position)) };
-            let chains: Vec<_> =
-                accounts.iter().map(|account| state.wallet.accounts.chains(*account)).collect();
-            (posting_history(&state, *first)?, chains, position)
+            let mut past = DatedPast::new(&state.history, owner_of_postings(&state, *first)?);
+            let indices: Vec<_> =
+                accounts.iter().map(|account| past.add(&state.wallet, *account, self.basis)).collect();
+            (past, indices, position)
         };
-        let balances = move |chains| {
-            past.chains = chains;
-            past.balances(&|_, posting| self.precedes(posting, position))
-        };
-        let found: Vec<_> = read_files(|| chains.into_iter().map(balances).collect()).await?;
+        let (found, records_read) = read_files(move || {
+            let balances = indices.into_iter().map(|indices| past.balances(indices, self.end(), position));
+            Ok((balances.collect::<io::Result<Vec<_>>>()?, past.records_read()))
+        })
+        .await?;
+        if self.basis == Basis::ValueDate {
+            charge_search(app, trader, records_read);
+        }
         let state = app.state();
         let account = |(account, last): (&AccountId, &Vec<_>)| WalletAccount::after(&state, *account, last);
         Ok((accounts.iter().zip(&found).map(account).collect(), position))
@@ -118,6 +134,7 @@ async fn catch_up_for(app: &App, trader: Trader, name: Option<&String>) -> Resul
         ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
         ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
         Freshness,
     ),
     responses(
@@ -143,7 +160,7 @@ pub(in crate::api) async fn accounts(
     }
     let (page, next) = find_accounts(&app, trader, &prefix, before, limit).await;
     let (accounts, position) = match moment {
-        Some(moment) => moment.accounts(&app, &page).await?,
+        Some(moment) => moment.accounts(&app, trader, &page).await?,
         None => {
             let state = app.state();
             (page.iter().map(|account| WalletAccount::of(&state, *account)).collect(), state.place.outbound)
@@ -200,6 +217,7 @@ async fn find_accounts(
         ("account" = String, Path, description = "the account's name"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
         ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
         Freshness,
     ),
     responses(
@@ -232,18 +250,16 @@ pub(in crate::api) async fn account(
             }
         }
     };
-    let (accounts, position) = moment.accounts(&app, &[account]).await?;
+    let (accounts, position) = moment.accounts(&app, trader, &[account]).await?;
     Ok(with_position(json(&accounts.first()), position))
 }
 
-/// The posting history of a client-opened account. Fails for a configured account.
-fn posting_history(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Problem> {
-    let owner = state.wallet.accounts.owner_of(account).ok_or_else(|| {
+/// The participant whose log has the postings of a client-opened account. Fails for a configured account.
+fn owner_of_postings(state: &ExchangeState, account: AccountId) -> Result<ParticipantId, Problem> {
+    state.wallet.accounts.owner_of(account).ok_or_else(|| {
         let detail = "this account can trade: GET /v1/movement has every change of its money";
         Problem::rule("account", Code::InvalidField, detail)
-    })?;
-    let log = state.history.log(LogKey::Postings(owner));
-    Ok(AccountPast { log, chains: state.wallet.accounts.chains(account) })
+    })
 }
 
 /// Lists the changes of an account's balances.
@@ -256,6 +272,8 @@ fn posting_history(state: &ExchangeState, account: AccountId) -> Result<AccountP
         ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "the response format; default `json`"),
+        ("seq" = Option<String>, Query, description = "only the postings up to this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time by which postings are selected and ordered: `log_time`, which is the default, or `value_date`. With `value_date`, each has the running `balance` in place of `available` and `withheld`, and a `value_date` only if that counts"),
         Freshness,
     ),
     responses(
@@ -274,32 +292,89 @@ pub(in crate::api) async fn history(
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
+    let seq = requests::position(&mut fields, "seq")?.map(Outbound);
+    let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
     freshness.wait(&app, trader).await?;
+    wait_for_position(&app, seq.unwrap_or(Outbound(0))).await?;
     catch_up_for(&app, trader, Some(&name)).await?;
-    let (past, moved_to, position) = {
+    let (account, owner, moved_to, position) = {
         let state = app.state();
         let account = own_account(&state, trader, &name)?;
-        (posting_history(&state, account)?, state.wallet.accounts.moved_to(account), state.place.outbound)
+        let (moved_to, position) =
+            (state.wallet.accounts.moved_to(account), seq.unwrap_or(state.place.outbound));
+        (account, owner_of_postings(&state, account)?, moved_to, position)
     };
-    let (postings, next) = read_files(move || {
-        let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
-        let found = past.newest(&is_behind, period.start, limit)?;
-        charge_search(&app, trader, past.log.records_read());
-        let next = found.next.map(|next| next.to_string());
-        let page: Vec<_> = found.records.into_iter().map(|(_, posting)| posting).collect();
-        Ok((posting_views(&app, &page)?, next))
+    let page = HistoryPage { account, owner, period, position, before, limit };
+    let (postings, next) = read_files(move || match basis {
+        Basis::LogTime => page.by_log_time(&app, trader),
+        Basis::ValueDate => page.by_value_date(&app, trader),
     })
     .await?;
+    let next = next.map(|next| next.to_string());
     let answer = match format {
         Format::Json => json(&Postings { postings, next, history: None, moved_to }),
         Format::Csv => {
             let rows: Vec<_> = postings.iter().map(PostingView::csv_row).collect();
-            csv::response("history", &PostingView::COLUMNS, &rows, next)
+            let mut columns = PostingView::COLUMNS.to_vec();
+            columns.extend((basis == Basis::ValueDate).then_some("balance"));
+            csv::response("history", &columns, &rows, next)
         }
     };
     Ok(with_position(answer, position))
+}
+
+/// The page of an account's history that a client asks for.
+struct HistoryPage {
+    account: AccountId,
+    owner: ParticipantId,
+    period: std::ops::Range<Nanos>,
+    position: Outbound,
+    before: u64,
+    limit: usize,
+}
+
+impl HistoryPage {
+    /// The postings, and the next page's cursor.
+    fn by_log_time(&self, app: &App, trader: Trader) -> io::Result<(Vec<PostingView>, Option<u64>)> {
+        let past = {
+            let state = app.state();
+            let log = state.history.log(LogKey::Postings(self.owner));
+            AccountPast { log, chains: state.wallet.accounts.chains(self.account) }
+        };
+        let is_behind = |number: u64, posting: &Posting| {
+            number >= self.before || self.period.end <= { posting.at } || self.position < { posting.event }
+        };
+        let found = past.newest(&is_behind, self.period.start, self.limit)?;
+        charge_search(app, trader, past.log.records_read());
+        let page: Vec<_> = found.records.into_iter().map(|(_, posting)| posting).collect();
+        Ok((posting_views(app, &page)?, found.next))
+    }
+
+    /// The postings with their running balances, and the next page's cursor.
+    fn by_value_date(&self, app: &App, trader: Trader) -> io::Result<(Vec<PostingView>, Option<u64>)> {
+        let past = {
+            let state = app.state();
+            let mut past = DatedPast::new(&state.history, self.owner);
+            past.add(&state.wallet, self.account, Basis::ValueDate);
+            past
+        };
+        let found = past.newest(self.before, &self.period, self.position, self.limit)?;
+        charge_search(app, trader, past.records_read());
+        let page: Vec<_> = found.records.iter().map(|(_, entry)| entry.posting).collect();
+        let balances = app.show(&found.records, |(_, entry), state| {
+            amount_of(state, entry.posting.currency, entry.balance)
+        });
+        let mut views = posting_views(app, &page)?;
+        for ((view, balance), (_, DatedEntry { value_date, .. })) in
+            views.iter_mut().zip(balances).zip(found.records)
+        {
+            (view.available, view.withheld, view.balance) = (None, None, Some(balance));
+            view.annotations.value_date = value_date.map(crate::json::millis);
+        }
+        Ok((views, found.next))
+    }
 }
 
 /// Lists or searches the changes of all accounts of this key's owner, in the order of the log.

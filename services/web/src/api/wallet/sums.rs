@@ -10,9 +10,8 @@ use crate::api::problem::Problem;
 use crate::api::reads::charge_search;
 use crate::api::{errors, json};
 use crate::app::App;
-use crate::history::LogKey;
 use crate::state::ExchangeState;
-use crate::wallet::{AccountPast, Change, scan};
+use crate::wallet::{Change, DatedPast, scan};
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use exchange_control::trial_balance::Sums;
@@ -55,6 +54,7 @@ struct WalletSum {
         ("prefix" = Option<String>, Query, description = "only the accounts whose name has this prefix"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
         ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
         Freshness,
     ),
     responses(
@@ -113,7 +113,7 @@ async fn at_present(
     .await
 }
 
-/// Reads each balance's last posting before the moment. The past does not change, so this needs no scan.
+/// Reads each balance as of the moment. The log up to one position does not change, so this needs no scan.
 async fn in_the_past(
     app: &App,
     trader: Trader,
@@ -124,7 +124,7 @@ async fn in_the_past(
     moment.wait(app, trader).await?;
     let (position, mut sums) = (moment.position(&app.state()), ByCurrency::new());
     for skipped in (0..).step_by(PAST_SLICE) {
-        let mut by_owner = BTreeMap::<ParticipantId, AccountPast>::new();
+        let mut by_owner = BTreeMap::<ParticipantId, DatedPast>::new();
         {
             let state = app.state();
             let (accounts, mut slice) = (
@@ -136,13 +136,12 @@ async fn in_the_past(
             }
             for account in slice.filter(|account| state.wallet.short_name(*account).starts_with(prefix)) {
                 let owner = accounts.owner_of(account).unwrap_or_default();
-                let empty =
-                    || AccountPast { log: state.history.log(LogKey::Postings(owner)), chains: Vec::new() };
-                by_owner.entry(owner).or_insert_with(empty).chains.extend(accounts.chains(account));
+                let past = by_owner.entry(owner).or_insert_with(|| DatedPast::new(&state.history, owner));
+                past.add(&state.wallet, account, moment.basis);
             }
         }
-        let read = move |past: AccountPast| {
-            Ok((past.balances(&|_, posting| moment.precedes(posting, position))?, past.log.records_read()))
+        let read = move |past: DatedPast| {
+            Ok((past.balances(past.all(), moment.end(), position)?, past.records_read()))
         };
         let found: Vec<_> = read_files(move || by_owner.into_values().map(read).collect()).await?;
         charge_search(app, trader, found.iter().map(|(_, records)| records).sum());

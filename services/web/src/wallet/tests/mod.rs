@@ -7,9 +7,11 @@ mod released;
 mod restarts;
 mod retention;
 mod sums;
+mod value_dates;
 
 use super::postings::postings_after;
 use super::*;
+use exchange_control::period_report::Basis;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -73,6 +75,12 @@ impl Story {
                 self.history.handle_written(&pending);
             }
         }
+    }
+
+    fn balances_by_log_time(&self, account: AccountId, end: Nanos, position: Outbound) -> Vec<Posting> {
+        let mut past = DatedPast::new(&self.history, ParticipantId(1));
+        let indices = past.add(&self.wallet, account, Basis::LogTime);
+        past.balances(indices, end, position).unwrap()
     }
 
     /// Changes a balance, and returns it.
@@ -139,11 +147,7 @@ fn balances_at_any_position_are_those_of_that_time() {
     for _ in 0..500 {
         let (account, upto) =
             (FIRST + random.random_range(0..ACCOUNTS), random.random_range(0..=story.events));
-        let past = AccountPast {
-            log: story.history.log(LogKey::Postings(ParticipantId(1))),
-            chains: story.wallet.accounts.chains(AccountId(account)),
-        };
-        let found = past.balances(&|_, posting| { posting.event }.0 > upto).unwrap();
+        let found = story.balances_by_log_time(AccountId(account), Nanos(u64::MAX), Outbound(upto));
         let mut found: Vec<_> =
             found.iter().map(|posting| (posting.currency, posting.available, posting.withheld)).collect();
         found.sort_by_key(|(currency, ..)| *currency);

@@ -65,7 +65,7 @@ fn balances_and_histories_of_the_retained_period_are_complete() {
             .filter(|posting| { posting.at } <= earliest)
             .map(|posting| (posting.currency, posting))
             .collect();
-        let found = past.balances(&|_, posting| { posting.at } > earliest).unwrap();
+        let found = story.balances_by_log_time(account, Nanos(earliest.0 + 1), Outbound(u64::MAX));
         assert_eq!(
             found.into_iter().map(|posting| (posting.currency, posting)).collect::<BTreeMap<_, _>>(),
             last

@@ -1,0 +1,156 @@
+//! Tells an import, for many ids and accounts at once, what it must know to predict a rejection. Asking for each id
+//! separately would take as many requests as the import has rows.
+
+use super::answers::{TransferView, WalletAccount, is_owned};
+use super::lookup::find_request;
+use super::position::{Freshness, with_position};
+use super::reads::read_files;
+use super::{owner_of, requests};
+use crate::api::fields::Fields;
+use crate::api::guard::Trader;
+use crate::api::problem::{Code, Problem};
+use crate::api::{errors, json};
+use crate::app::App;
+use axum::body::Bytes;
+use axum::extract::{RawQuery, State};
+use axum::response::Response;
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::ParticipantId;
+use wire::batch::LedgerRights;
+use wire::keys::Scopes;
+
+/// The most ids, and the most accounts, in one request.
+const MAX_ITEMS: usize = 1_000;
+/// The rate limit counts this many ids or accounts as one request.
+const ITEMS_PER_REQUEST: usize = 16;
+
+/// The ids and accounts to look up.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "it only describes the body")]
+pub(crate) struct ImportCheckRequest {
+    /// Ids of requests of this key's owner.
+    #[schema(required = false, max_items = 1000)]
+    transaction_ids: Vec<String>,
+    /// Names of accounts.
+    #[schema(required = false, max_items = 1000)]
+    accounts: Vec<String>,
+}
+
+/// What the ledger has of the ids and accounts, and what this key may import.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ImportCheck {
+    /// The requests whose ids are used.
+    transfers: Vec<TransferView>,
+    /// The accounts that belong to this key's owner.
+    accounts: Vec<WalletAccount>,
+    /// The names that belong to other participants.
+    taken_names: Vec<String>,
+    /// All currencies.
+    currencies: Vec<ImportCurrency>,
+    /// The number of this key's owner.
+    participant: i64,
+    /// Whether the value dates of this key's owner count.
+    counts_value_dates: bool,
+    /// Whether its value dates count and it may also set a negative `min_balance`.
+    may_import_credit: bool,
+    /// Whether this key may set limits.
+    may_manage: bool,
+    /// The number of requests that this key may send in a second.
+    rate_limit: i64,
+}
+
+/// A currency of the ledger.
+#[derive(Serialize, ToSchema)]
+struct ImportCurrency {
+    /// The currency code.
+    code: String,
+    /// The number of digits after the decimal point.
+    decimals: i64,
+}
+
+/// Looks up many ids and accounts before an import. It changes nothing, but needs the scope `transfer`.
+#[utoipa::path(
+    post, path = "/v1/wallet/import_check", tag = "wallet", operation_id = "checkImport", request_body = ImportCheckRequest,
+    params(Freshness),
+    responses(
+        (status = 200, description = "what the ledger has", body = ImportCheck, headers(("Lockstep-Seq" = String, description = "the response reflects at least this log position"))),
+        (status = 410, description = "one of the ids is used, and its request is no longer kept"),
+        (status = 422, description = "there are too many ids or accounts"),
+        errors::PositionNotReached,
+    ),
+)]
+pub(in crate::api) async fn check(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    // The answer shows which names are taken, which otherwise only an attempt to open them does.
+    trader.require(Scopes::TRANSFER)?;
+    let (mut query, mut fields) = (Fields::of_query(query.as_deref())?, Fields::of_body(&body)?);
+    let freshness = Freshness::read(&mut query)?;
+    let (ids, names) = (list(&mut fields, "transaction_ids")?, list(&mut fields, "accounts")?);
+    query.finish().and(fields.finish())?;
+    let cost = u32::try_from((ids.len() + names.len()) / ITEMS_PER_REQUEST).unwrap_or(u32::MAX);
+    app.requests.charge(app.clock.now(), trader.client(), cost);
+    freshness.wait(&app, trader).await?;
+    let position = app.state().place.outbound;
+    let found = read_files(move || Ok(look_up(&app, trader, &ids, &names).map(|found| json(&found)))).await?;
+    Ok(with_position(found, position))
+}
+
+fn list(fields: &mut Fields, name: &'static str) -> Result<Vec<String>, Problem> {
+    let items = fields.list(name)?.unwrap_or_default();
+    if items.len() > MAX_ITEMS {
+        return Err(Problem::rule(
+            name,
+            Code::InvalidField,
+            format!("{name} has up to {MAX_ITEMS} items: split it"),
+        ));
+    }
+    Ok(items)
+}
+
+fn look_up(app: &App, trader: Trader, ids: &[String], names: &[String]) -> Result<ImportCheck, Problem> {
+    let (owner, mut check) = terms_of(app, trader);
+    for id in ids {
+        if let Some(known) = find_request(app, owner, requests::id("transaction_ids", id)?)? {
+            check.transfers.push(TransferView { transaction_id: id.clone(), ..known.view(app, id)? });
+        }
+    }
+    for name in names {
+        let (key, state) = (requests::account("accounts", name)?, app.state());
+        match state.wallet.find(&state.ledger, key) {
+            Some(account) if is_owned(&state, account, owner) => {
+                check.accounts.push(WalletAccount::of(&state, account));
+            }
+            Some(_) => check.taken_names.push(name.clone()),
+            None => {}
+        }
+    }
+    Ok(check)
+}
+
+/// The key's owner, and the part of the answer that does not depend on the request.
+fn terms_of(app: &App, trader: Trader) -> (ParticipantId, ImportCheck) {
+    let state = app.state();
+    let owner = owner_of(&state, trader);
+    let rights = state.wallet.value_dates.tracker.rights_of(owner);
+    let currencies = state.ledger.currencies.values();
+    let check = ImportCheck {
+        transfers: Vec::new(),
+        accounts: Vec::new(),
+        taken_names: Vec::new(),
+        currencies: currencies
+            .map(|it| ImportCurrency { code: it.code.to_string(), decimals: it.decimals.into() })
+            .collect(),
+        participant: owner.0.into(),
+        counts_value_dates: rights.is_some(),
+        may_import_credit: rights.is_some_and(|rights| rights.has(LedgerRights::CREDIT)),
+        may_manage: trader.scopes.includes(Scopes::MANAGE),
+        rate_limit: app.requests.rate_of(trader.client()).into(),
+    };
+    (owner, check)
+}

@@ -1,0 +1,200 @@
+//! Makes the trial balance for a period or by value date, for `lockstep trial-balance` and the operators' API.
+//!
+//! It reads all events from the loggers. A web node's history files would not do: they have no postings of the house
+//! accounts, and a trial balance must not derive those from the other side.
+
+use crate::history::{AccountMovement, MovementKind};
+use crate::ledger::Ledger;
+use anyhow::{bail, ensure};
+use exchange_control::period_report::{Entry, Holder, PeriodSums, Question, Report, Subject};
+use exchange_control::trial_balance::Asset;
+use follower::{EventPosition, FollowError, Follower, Received, View};
+use node::{Clock, Configuration};
+use orders::{Inconsistent, OrderManager, ValueDateTracker};
+use std::collections::BTreeMap;
+use wire::{AccountId, Event, EventData, InstrumentId, Nanos, Outbound, Seq};
+
+/// How long the loggers may send nothing before the report is given up.
+const PATIENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
+
+impl Ledger {
+    /// Makes a trial balance from the events of a running cluster. `is_wanted` is asked now and then, and ends the
+    /// work by returning false.
+    ///
+    /// # Errors
+    /// The loggers do not answer, have removed early events, or do not have the position that is asked for.
+    pub fn trial_balance_from_events(
+        configuration: &Configuration,
+        question: &Question,
+        is_wanted: &dyn Fn() -> bool,
+    ) -> anyhow::Result<Report> {
+        let mut replay = Replay::new(configuration, question.clone(), Vec::new());
+        replay.run(configuration, is_wanted)?;
+        if !replay.resets_seen.is_empty() {
+            // An operator has set the log's time back, which moves earlier postings that are already summed.
+            let question = Question { seq: Some(replay.last.event), ..question.clone() };
+            replay = Replay::new(configuration, question, replay.resets_seen);
+            replay.run(configuration, is_wanted)?;
+        }
+        let Replay { ledger, orders, names, sums, last, .. } = replay;
+        let subject = Subject {
+            cluster: configuration.name.clone(),
+            basis: question.basis,
+            from: question.from,
+            before: question.before.unwrap_or(last.time.saturating_add(Nanos(1))),
+            seq: last.event,
+        };
+        Ok(sums.finish(
+            subject,
+            |account| names.get(&account).cloned(),
+            |asset| ledger.describe(&orders, asset),
+        ))
+    }
+
+    /// The name and the decimals of an asset.
+    pub(crate) fn describe(&self, orders: &OrderManager, asset: Asset) -> (String, u8) {
+        let described = match asset {
+            Asset::Currency(id) => {
+                self.currency(id).map(|currency| (currency.code.to_string(), currency.decimals))
+            }
+            Asset::Shares(id) => orders
+                .instrument(id)
+                .map(|known| ({ known.terms.symbol }.to_string(), known.terms.quantity_decimals())),
+        };
+        // An asset is defined before any account can hold it.
+        described.unwrap_or_default()
+    }
+}
+
+/// The last event that was summed.
+#[derive(Clone, Copy, Default)]
+struct LastEvent {
+    event: Outbound,
+    time: Nanos,
+    command: Seq,
+    is_continued: bool,
+}
+
+struct Replay {
+    /// It is told of every account, so that it reports every change of a balance as a movement.
+    ledger: Ledger,
+    orders: OrderManager,
+    value_dates: ValueDateTracker,
+    names: BTreeMap<AccountId, String>,
+    /// The balances of the house accounts as far as they are summed.
+    house: BTreeMap<(Holder, Asset), i128>,
+    sums: PeriodSums,
+    until: Option<Outbound>,
+    last: LastEvent,
+    /// The events at which the log's time went back, with the new time. Earlier postings count no later than that.
+    resets: Vec<(Outbound, Nanos)>,
+    resets_seen: Vec<(Outbound, Nanos)>,
+}
+
+impl Replay {
+    fn new(configuration: &Configuration, question: Question, resets: Vec<(Outbound, Nanos)>) -> Self {
+        Self {
+            ledger: Ledger::default(),
+            orders: OrderManager::new(&crate::node::limits(configuration).books),
+            value_dates: ValueDateTracker::default(),
+            names: BTreeMap::new(),
+            house: BTreeMap::new(),
+            until: question.seq,
+            sums: PeriodSums::new(question),
+            last: LastEvent::default(),
+            resets,
+            resets_seen: Vec::new(),
+        }
+    }
+
+    fn run(&mut self, configuration: &Configuration, is_wanted: &dyn Fn() -> bool) -> anyhow::Result<()> {
+        let (mut follower, clock) =
+            (Follower::of_cluster(configuration, EventPosition::default()), Clock::start());
+        let mut advanced_at = clock.now();
+        loop {
+            ensure!(is_wanted(), "nobody waits for the report any more");
+            match follower.receive(self) {
+                Ok(Received::Events(1..)) => advanced_at = clock.now(),
+                Ok(_) => {}
+                Err(FollowError::Gone { first, .. }) => bail!(
+                    "this report needs all events, and those before {first} were removed: bring the archive back \
+                     (docs/internals/log.md), or ask the wallet for sums"
+                ),
+                Err(error) => return Err(error.into()),
+            }
+            let has_all = self.until.map_or(follower.is_complete(), |until| self.last.event >= until);
+            if has_all && !self.last.is_continued {
+                return Ok(());
+            }
+            if clock.now().since(advanced_at) > PATIENCE {
+                ensure!(
+                    !follower.is_complete(),
+                    "the log ends at position {}: ask for no later seq",
+                    self.last.event
+                );
+                bail!("the loggers send no events: see `lockstep status`");
+            }
+        }
+    }
+
+    fn add_movements(&mut self, event: &Event<'_>, data: &EventData<'_>, value_date: Option<Nanos>) {
+        let LastEvent { event: seq, time, .. } = self.last;
+        let booked =
+            self.resets.iter().filter(|(reset, _)| seq < *reset).fold(time, |time, (_, new)| time.min(*new));
+        let transaction_id = || {
+            let id = match data {
+                EventData::MoneyTransferred(body) => body.id,
+                EventData::LegPosted(body) => body.id,
+                EventData::HoldResolved(body) => body.hold,
+                _ => return String::new(),
+            };
+            event.attachments().string_of(id).to_string()
+        };
+        for &AccountMovement { account, currency, instrument, kind, amount, .. } in self.ledger.movements() {
+            let asset = if instrument == InstrumentId(0) {
+                Asset::Currency(currency)
+            } else {
+                Asset::Shares(instrument)
+            };
+            let entry = Entry { holder: Holder::Account(account), asset, amount, seq, booked, value_date };
+            self.sums.add(entry, transaction_id);
+            if kind == MovementKind::Transfer {
+                continue;
+            }
+            let (deposited, fees) = match asset {
+                Asset::Currency(id) => self.ledger.house.get(&id).copied().unwrap_or((0, 0)),
+                Asset::Shares(id) => (self.ledger.deposited_shares.get(&id).copied().unwrap_or(0), 0),
+            };
+            for (holder, balance) in [(Holder::Bank, -deposited), (Holder::Fees, fees)] {
+                let amount = balance - self.house.insert((holder, asset), balance).unwrap_or(0);
+                self.sums.add(Entry { holder, amount, ..entry }, String::new);
+            }
+        }
+    }
+}
+
+impl View for Replay {
+    type Error = Inconsistent;
+
+    fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
+        let header = event.header();
+        let (number, time, command) = (header.outbound, header.timestamp, header.cause_seq);
+        // The books balance only between commands, so the command with the last wanted event is completed.
+        if self.until.is_some_and(|until| number > until) && command != self.last.command {
+            self.last.is_continued = false;
+            return Ok(());
+        }
+        self.resets_seen.extend((time < self.last.time).then_some((number, time)));
+        self.last = LastEvent { event: number, time, command, is_continued: header.is_continued() };
+        self.ledger.apply(event, &self.orders);
+        if let (None, Ok(data)) = (header.copied(), event.data()) {
+            if let EventData::AccountOpened(body) = data {
+                self.ledger.accounts.insert(body.account, body.participant);
+                self.names.insert(body.account, event.attachments().string_of(body.name.to_id()).to_string());
+            }
+            let value_date = self.value_dates.apply(event, &data, self.ledger.participant_of(header.session));
+            self.add_movements(event, &data, value_date);
+        }
+        self.orders.apply(event).map(drop)
+    }
+}

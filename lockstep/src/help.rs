@@ -40,6 +40,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "cancel",
             "bust",
             "correct",
+            "import",
             "deposit",
             "withdraw",
             "participant",

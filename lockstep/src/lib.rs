@@ -1,7 +1,8 @@
-//! The commands that replay whole logs: `lockstep at` and `lockstep statement`. The operator console is in
-//! the binary target.
+//! The commands that replay whole logs: `lockstep at` and `lockstep statement`; and `lockstep import`. The operator
+//! console is in the binary target.
 
 #![forbid(unsafe_code)]
 
 pub mod at;
+pub mod import;
 pub mod statement;

@@ -48,7 +48,7 @@ enum Command {
     },
     /// Shows every change of an account's balance with its place in the log, for an auditor.
     Statement(lockstep::statement::StatementArgs),
-    /// Lists every currency and asset by group of accounts, and fails unless each total is zero.
+    /// Lists every currency and asset by group of accounts, at a time or over a period, and fails unless each total is zero.
     TrialBalance(lockstep::at::trial_balance::TrialBalanceArgs),
     /// Benchmarks a cluster, pairing each run with a baseline run on the same machine.
     Bench {
@@ -79,6 +79,9 @@ enum Command {
     Order(commands::client::OrderArgs),
     /// Moves money between two accounts, as a client of the binary protocol.
     Transfer(commands::client::TransferArgs),
+    /// Imports accounts and dated transfers from CSV files. It sends nothing if a row would be rejected, and can be
+    /// repeated after an interruption.
+    Import(lockstep::import::ImportArgs),
     /// Shows the status of a running cluster.
     Status(status::StatusArgs),
     /// Prints the events of a running cluster, one per line: elections with their reasons, silent nodes,
@@ -210,6 +213,7 @@ fn run(command: Command) -> ExitCode {
         Command::Status(args) => args.run(schema),
         Command::Order(args) => args.run(),
         Command::Transfer(args) => args.run(),
+        Command::Import(args) => args.run(&mut stdout()),
         Command::Hops(args) => status::hops(schema, &args),
         Command::Calendar(args) => configuration::calendar(&args),
         Command::Check(args) => args.run(schema, configuration::check),

@@ -35,6 +35,7 @@ mod given_up_history;
 mod guards;
 mod host_faults;
 mod host_names;
+mod import;
 mod lab;
 mod leadership;
 mod ledger_console;

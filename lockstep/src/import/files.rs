@@ -1,0 +1,446 @@
+//! Reads the files of an import. The payment service's table reader copes with encodings, separators and the ways in
+//! which spreadsheets write numbers and dates. Everything that one row alone can show is checked here.
+
+use super::{ImportArgs, note};
+use crate::statement::escape;
+use anyhow::{Context, bail};
+use engine::exchange::limits::MAX_MONEY;
+use jiff::{SignedDuration, Timestamp};
+use statements::statement::table::{Column, Conventions, Names, Row, Table};
+use statements::statement::text::Text;
+use statements::statement::{Spelling, StatementError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use wire::ClOrdId;
+use wire::batch::{MAX_METADATA_LEN, MAX_REFERENCE_LEN};
+
+/// The decimals of each of the ledger's currencies, by code.
+pub(super) type Currencies = BTreeMap<String, u8>;
+pub(super) type Metadata = BTreeMap<String, String>;
+
+const ID: Names = &["transactionid", "id"];
+const VALUE_DATE: Names = &["valuedate", "date"];
+const FROM: Names = &["fromaccount", "from"];
+const TO: Names = &["toaccount", "to"];
+const AMOUNT: Names = &["amount"];
+const CURRENCY: Names = &["currency"];
+const CODE: Names = &["code"];
+const REFERENCE: Names = &["reference"];
+const METADATA: Names = &["metadata"];
+const ACCOUNT: Names = &["account", "id"];
+const MIN_BALANCE: Names = &["minbalance"];
+const MAX_BALANCE: Names = &["maxbalance"];
+
+/// A later value date is more likely a misread year, such as 99 for 1999.
+const MAX_AHEAD: SignedDuration = SignedDuration::from_hours(366 * 24);
+const MAX_LISTED_PROBLEMS: usize = 20;
+
+/// A row of the accounts' file. An account has one for each currency in which it has limits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct AccountRow {
+    pub(super) line: usize,
+    pub(super) name: String,
+    pub(super) metadata: Metadata,
+    /// Empty if the row sets no limit.
+    pub(super) currency: String,
+    /// The minimum and the maximum balance.
+    pub(super) limits: [Option<i128>; 2],
+}
+
+/// A row of the transfers' file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct TransferRow {
+    pub(super) line: usize,
+    pub(super) id: String,
+    pub(super) value_date: Timestamp,
+    pub(super) from: String,
+    pub(super) to: String,
+    /// In the currency's smallest unit, of which it has `decimals`.
+    pub(super) amount: i128,
+    pub(super) decimals: u8,
+    pub(super) currency: String,
+    pub(super) code: Option<u16>,
+    pub(super) reference: Option<String>,
+    pub(super) metadata: Metadata,
+}
+
+/// The rows that would be rejected. All are counted, so that the user learns how much there is to correct.
+#[derive(Debug, Default)]
+pub(super) struct Problems {
+    pub(super) listed: Vec<String>,
+    count: usize,
+}
+
+impl Problems {
+    /// `file` is `accounts` or `transfers`.
+    pub(super) fn add(&mut self, file: &str, line: usize, cause: &str) {
+        self.count += 1;
+        if self.listed.len() < MAX_LISTED_PROBLEMS {
+            self.listed.push(escape(&format!("{file}, line {line}: {cause}")));
+        }
+    }
+
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        match self.count - self.listed.len() {
+            _ if self.count == 0 => Ok(()),
+            0 => bail!("nothing was sent, because of these rows:\n{}", self.listed.join("\n")),
+            more => {
+                bail!("nothing was sent, because of these rows:\n{}\nand {more} more", self.listed.join("\n"))
+            }
+        }
+    }
+}
+
+/// The rows of both files.
+#[derive(Debug, Default)]
+pub(super) struct Files {
+    pub(super) accounts: Vec<AccountRow>,
+    /// In the order of their value dates, and for equal dates in that of the file.
+    pub(super) transfers: Vec<TransferRow>,
+}
+
+impl Files {
+    pub(super) fn read(
+        args: &ImportArgs,
+        currencies: &Currencies,
+        now: Timestamp,
+        problems: &mut Problems,
+    ) -> anyhow::Result<Self> {
+        let (reader, mut files) = (Reader { currencies, spelling: args.spelling(), now }, Self::default());
+        if let Some(path) = &args.accounts {
+            files.accounts = with_text(path, |text| reader.accounts(text, problems))?;
+        }
+        if let Some(path) = &args.transfers {
+            files.transfers = with_text(path, |text| reader.transfers(text, problems))?;
+        }
+        Ok(files)
+    }
+
+    /// Every account that a row names, once.
+    pub(super) fn account_names(&self) -> Vec<&str> {
+        let mut names: BTreeSet<_> = self.accounts.iter().map(|row| row.name.as_str()).collect();
+        names.extend(self.transfers.iter().flat_map(|row| [row.from.as_str(), row.to.as_str()]));
+        names.into_iter().collect()
+    }
+}
+
+/// Opens a file, which may be a pipe. Its rows are held in memory anyway.
+fn with_text<T>(
+    path: &Path,
+    read: impl FnOnce(&mut Text<'_>) -> Result<T, StatementError>,
+) -> anyhow::Result<T> {
+    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let rows = Text::open(&mut std::io::Cursor::new(bytes)).and_then(|mut text| read(&mut text));
+    rows.with_context(|| format!("nothing was sent, because of {}", path.display()))
+}
+
+fn error(cause: impl Into<String>) -> StatementError {
+    StatementError { line: None, cause: cause.into() }
+}
+
+#[derive(Clone, Copy)]
+struct Reader<'a> {
+    currencies: &'a Currencies,
+    spelling: Spelling,
+    now: Timestamp,
+}
+
+impl Reader<'_> {
+    fn accounts(
+        self,
+        text: &mut Text<'_>,
+        problems: &mut Problems,
+    ) -> Result<Vec<AccountRow>, StatementError> {
+        let table = Table::find(text, &[ACCOUNT])
+            .ok_or_else(|| error("the accounts need a header with the column account"))?;
+        let [name, metadata, currency, lowest, highest] =
+            columns("accounts", &table, [ACCOUNT, METADATA, CURRENCY, MIN_BALANCE, MAX_BALANCE])?;
+        let conventions = table.conventions(
+            text,
+            self.spelling,
+            &[lowest, highest],
+            |row| self.iso_currency(row, currency),
+            &[],
+        )?;
+        read_rows("accounts", &table, text, problems, |row| {
+            let mut account = AccountRow {
+                line: row.line,
+                name: name_in(row, name, "account")?,
+                metadata: metadata_in(row, metadata)?,
+                ..AccountRow::default()
+            };
+            if !row.text(lowest).is_empty() || !row.text(highest).is_empty() {
+                account.currency = self.currency(row, currency)?.0.to_owned();
+                account.limits = [
+                    self.money(row, lowest, currency, conventions)?,
+                    self.money(row, highest, currency, conventions)?,
+                ];
+            }
+            Ok(account)
+        })
+    }
+
+    fn transfers(
+        self,
+        text: &mut Text<'_>,
+        problems: &mut Problems,
+    ) -> Result<Vec<TransferRow>, StatementError> {
+        let table = Table::find(text, &[ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY]).ok_or_else(|| {
+            error("the transfers need a header with the columns transaction_id, value_date, from_account, to_account, amount and currency")
+        })?;
+        let [id, date, from, to, amount, currency, code, reference, metadata] = columns(
+            "transfers",
+            &table,
+            [ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY, CODE, REFERENCE, METADATA],
+        )?;
+        let conventions = table.conventions(
+            text,
+            self.spelling,
+            &[amount],
+            |row| self.iso_currency(row, currency),
+            &[date],
+        )?;
+        let mut rows = read_rows("transfers", &table, text, problems, |row| {
+            let id = name_in(row, id, "transaction_id")?;
+            if id.starts_with("~>") {
+                return Err(error("an id must not begin with ~>, which is reserved"));
+            }
+            let amount = match self.money(row, amount, currency, conventions)? {
+                Some(amount @ 1..) => amount,
+                Some(_) => {
+                    return Err(error("the amount must be above zero: swap the accounts, or remove the row"));
+                }
+                None => return Err(error("this row has no amount: fill it in, or remove the row")),
+            };
+            let (currency, decimals) = self.currency(row, currency)?;
+            Ok(TransferRow {
+                line: row.line,
+                id,
+                value_date: self.value_date(row, date, conventions)?,
+                from: name_in(row, from, "from_account")?,
+                to: name_in(row, to, "to_account")?,
+                amount,
+                decimals,
+                currency: currency.to_owned(),
+                code: code_in(row, code)?,
+                reference: reference_in(row, reference)?,
+                metadata: metadata_in(row, metadata)?,
+            })
+        })?;
+        rows.sort_by_cached_key(|row| row.value_date.as_millisecond());
+        Ok(rows)
+    }
+
+    fn currency(&self, row: &Row, column: Option<Column>) -> Result<(&str, u8), StatementError> {
+        let code = row.text(column);
+        if code.is_empty() {
+            return Err(error(
+                "this row has no currency: fill it in, or remove the row if it is a total or a note",
+            ));
+        }
+        let found = self
+            .currencies
+            .get_key_value(code)
+            .or_else(|| self.currencies.get_key_value(&code.to_uppercase()));
+        found.map(|(code, decimals)| (code.as_str(), *decimals)).ok_or_else(|| {
+            let known: Vec<_> = self.currencies.keys().map(String::as_str).collect();
+            error(format!("the currency {code:?} is none of the ledger's: {}", known.join(", ")))
+        })
+    }
+
+    /// The row's currency for the table reader, which takes 1.234 for a thousand if ISO 4217 gives it no decimals.
+    /// That is right only if the ledger gives it none either.
+    fn iso_currency(self, row: &Row, column: Option<Column>) -> Option<payments_values::money::Currency> {
+        let (_, decimals) = self.currency(row, column).ok()?;
+        row.currency(column).ok().filter(|iso| iso.digits() > 0 || decimals == 0)
+    }
+
+    fn money(
+        self,
+        row: &Row,
+        column: Option<Column>,
+        currency: Option<Column>,
+        conventions: Conventions,
+    ) -> Result<Option<i128>, StatementError> {
+        let (code, decimals) = self.currency(row, currency)?;
+        let Some(number) =
+            row.decimal(column, self.iso_currency(row, currency), decimals.into(), conventions)?
+        else {
+            return Ok(None);
+        };
+        let units =
+            fix::amount::parse(number.as_bytes(), decimals).ok().filter(|units| units.abs() <= MAX_MONEY.0);
+        let wrong = || {
+            error(format!(
+                "{:?} is too large, or has more than the {decimals} decimals of {code}",
+                row.text(column)
+            ))
+        };
+        units.map(Some).ok_or_else(wrong)
+    }
+
+    fn value_date(
+        self,
+        row: &Row,
+        column: Option<Column>,
+        conventions: Conventions,
+    ) -> Result<Timestamp, StatementError> {
+        // The API shows milliseconds, so a repeated import could not compare anything finer.
+        let date = Timestamp::from_millisecond(row.time(column, conventions)?.as_millisecond()).ok();
+        date.filter(|date| *date >= Timestamp::UNIX_EPOCH && date.duration_since(self.now) <= MAX_AHEAD)
+            .ok_or_else(|| {
+                error(format!(
+                    "{:?} is before 1970, or more than a year ahead: write the year with four digits",
+                    row.text(column)
+                ))
+            })
+    }
+}
+
+/// Finds the columns with these names. Tells the user of all others, since one may be misspelt.
+fn columns<const N: usize>(
+    file: &str,
+    table: &Table,
+    names: [Names; N],
+) -> Result<[Option<Column>; N], StatementError> {
+    let has = |name: &&&str| table.titles().iter().any(|title| title == **name);
+    let used: Vec<_> = names.iter().filter_map(|names| names.iter().find(has).copied()).collect();
+    for title in table.titles().iter().filter(|title| !title.is_empty()) {
+        if !used.contains(&title.as_str()) {
+            note(&format!("{file}: the column {title} is not imported"));
+        } else if table.titles().iter().filter(|other| *other == title).count() > 1 {
+            return Err(error(format!("two columns are called {title}: remove one")));
+        }
+    }
+    Ok(names.map(|names| table.column(names)))
+}
+
+fn read_rows<T>(
+    file: &str,
+    table: &Table,
+    text: &mut Text<'_>,
+    problems: &mut Problems,
+    read: impl Fn(&Row) -> Result<T, StatementError>,
+) -> Result<Vec<T>, StatementError> {
+    let (mut rows, mut first_len) = (Vec::new(), None);
+    let titles = table.titles().iter().rposition(|title| !title.is_empty()).map_or(0, |last| last + 1);
+    table.for_each_row(text, |row| {
+        // An unquoted 1,234.50 shifts the cells after it. Some programs end every row with a separator, though.
+        let len = row.cells().count();
+        let is_longer = len > table.titles().len().max(*first_len.get_or_insert(len));
+        let read = if is_longer || row.cells().skip(titles).any(|cell| !cell.trim().is_empty()) {
+            Err(error("this row has more cells than the header: put quotes around a cell that contains the separator"))
+        } else {
+            read(row)
+        };
+        match read {
+            Ok(row) => rows.push(row),
+            Err(error) => problems.add(file, row.line, &error.cause),
+        }
+        Ok(())
+    })?;
+    Ok(rows)
+}
+
+/// An id or the name of an account.
+fn name_in(row: &Row, column: Option<Column>, title: &str) -> Result<String, StatementError> {
+    match row.reference(column)? {
+        "" => Err(error(format!(
+            "this row has no {title}: fill it in, or remove the row if it is a total or a note"
+        ))),
+        name if name.starts_with("```") => Err(error("this is the end of a Markdown block: remove the row")),
+        name if ClOrdId::key_of(name.as_bytes()).is_ok() => Ok(name.to_owned()),
+        name => Err(error(format!("{title} {name:?} has more than 128 bytes, or a control character"))),
+    }
+}
+
+fn code_in(row: &Row, column: Option<Column>) -> Result<Option<u16>, StatementError> {
+    match row.text(column) {
+        "" | "0" => Ok(None),
+        code => code
+            .parse()
+            .map(Some)
+            .map_err(|_| error(format!("the code {code:?} is not a number up to 65535"))),
+    }
+}
+
+fn reference_in(row: &Row, column: Option<Column>) -> Result<Option<String>, StatementError> {
+    let text = row.reference(column)?;
+    if text.len() > MAX_REFERENCE_LEN || text.contains(char::is_control) {
+        return Err(error(format!(
+            "the reference has more than {MAX_REFERENCE_LEN} bytes, or a control character such as a line break"
+        )));
+    }
+    // The API shows a UUID as 32 digits, and takes zero for no reference.
+    Ok(match wire::hexadecimal::<16>(&text.replace('-', "")).map(u128::from_be_bytes) {
+        Some(number) => (number != 0).then(|| format!("{number:032x}")),
+        None => (!text.is_empty()).then(|| text.to_owned()),
+    })
+}
+
+fn metadata_in(row: &Row, column: Option<Column>) -> Result<Metadata, StatementError> {
+    if row.text(column).is_empty() {
+        return Ok(Metadata::new());
+    }
+    let metadata = serde_json::from_str(row.text(column)).ok();
+    let fits =
+        |metadata: &Metadata| serde_json::to_vec(metadata).is_ok_and(|bytes| bytes.len() <= MAX_METADATA_LEN);
+    metadata.filter(fits).ok_or_else(|| {
+        error(format!("metadata must be a JSON object of strings with up to {MAX_METADATA_LEN} bytes, as in {{\"invoice\": \"17\"}}"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEADER: &str = "id,date,from,to,currency,amount,reference\n";
+
+    fn transfers(text: &[u8]) -> Result<Vec<TransferRow>, String> {
+        let currencies =
+            Currencies::from([("USD".to_owned(), 2), ("XMR".to_owned(), 12), ("JPY".to_owned(), 3)]);
+        let now = "2027-01-01T00:00:00Z".parse().unwrap();
+        let (reader, mut problems) =
+            (Reader { currencies: &currencies, spelling: Spelling::default(), now }, Problems::default());
+        let rows = Text::open(&mut std::io::Cursor::new(text))
+            .and_then(|mut text| reader.transfers(&mut text, &mut problems));
+        let rows = rows.map_err(|error| error.to_string())?;
+        problems.check().map(|()| rows).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_spreadsheets_file_is_read_exactly_and_ordered_by_date() {
+        let file = b"Export 2025\r\n\r\nAmount;Currency;Transaction ID;Value date;From account;To account;Note\r\n\
+            1.234,50;usd;b;24.03.2025 10:30;Zo\xeb;shop;x\r\n;;;;;;\r\n0,000000000001;XMR;=\"007\";01.03.2025;a;b;\r\n";
+        let show = |row: &TransferRow| {
+            format!("{} {} {} {} {} {}", row.line, row.id, row.value_date, row.from, row.amount, row.currency)
+        };
+        assert_eq!(
+            transfers(file).unwrap().iter().map(show).collect::<Vec<_>>(),
+            ["6 007 2025-03-01T00:00:00Z a 1 XMR", "4 b 2025-03-24T10:30:00Z Zoë 123450 USD"]
+        );
+    }
+
+    #[test]
+    fn a_row_that_could_be_misread_is_rejected_with_its_line_and_cause() {
+        for (row, cause) in [
+            (",2025-03-01,a,b,USD,1,", "no transaction_id"),
+            ("1.2E+15,2025-03-01,a,b,USD,1,", "shortened"),
+            ("t,2025-03-01,a,b,USD,,", "no amount"),
+            ("t,2025-03-01,a,b,USD,(5),", "above zero"),
+            ("t,2025-03-01,a,b,USD,0.005,", "2 decimals"),
+            ("t,2025-03-01,a,b,USD,1,234.50,", "more cells"),
+            ("t,2025-03-01,a,b,JPY,1.234,", "--decimal-sign"),
+            ("t,2025-03-01,a,b,EUR,1,", "none of the ledger's"),
+            ("t,01/02/2025,a,b,USD,1,", "--date-order"),
+            ("t,31.12.99,a,b,USD,1,", "four digits"),
+            ("t,,a,b,USD,1,", "not a date"),
+            ("Total,,,,,1,", "a total"),
+            ("```", "Markdown"),
+        ] {
+            let error =
+                transfers(format!("{HEADER}first,2025-01-01,a,b,USD,1,\n{row}\n").as_bytes()).unwrap_err();
+            assert!(error.contains("line 3: ") && error.contains(cause), "{row}: {error}");
+        }
+    }
+}

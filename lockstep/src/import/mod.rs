@@ -1,0 +1,146 @@
+//! `lockstep import`: brings accounts and their dated history from CSV files into the ledger, through a web node.
+//!
+//! A rejection uses up a transfer's id for good. The import therefore first predicts the outcome of every row, and
+//! sends nothing unless all would be accepted. It keeps no state of its own: a repeated run asks the ledger which
+//! rows it already has.
+//!
+//! | file | job |
+//! |---|---|
+//! | `files` | reads the rows, as spreadsheets save them |
+//! | `plan` | decides, without I/O, what must be sent and what would be rejected |
+//! | `web_node` | looks up ids and accounts, and sends batches with retries |
+//! | `messages` | the JSON of those requests and answers |
+
+mod files;
+mod messages;
+mod plan;
+mod web_node;
+
+use anyhow::{bail, ensure};
+use files::{Currencies, Files, Problems};
+use fix::amount::format;
+use plan::Plan;
+use statements::statement::{DateOrder, DecimalSign, Spelling};
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::PathBuf;
+use web_node::WebNode;
+
+/// The options of the command.
+#[derive(Clone, clap::Args)]
+#[command(group = clap::ArgGroup::new("files").required(true).multiple(true))]
+pub struct ImportArgs {
+    /// The accounts to open: the column account, and optionally metadata, currency, min_balance and max_balance.
+    #[arg(long, value_name = "FILE", group = "files")]
+    accounts: Option<PathBuf>,
+    /// The transfers: the columns transaction_id, value_date, from_account, to_account, amount and currency, and
+    /// optionally code, reference and metadata.
+    #[arg(long, value_name = "FILE", group = "files")]
+    transfers: Option<PathBuf>,
+    /// The web node's URL.
+    #[arg(long, env = "API", value_name = "URL", hide_env_values = true)]
+    url: String,
+    /// The token of an API key with the scopes read and transfer, and manage for limits. Prefer the variable, since
+    /// other users can see a command line.
+    #[arg(long, env = "TOKEN", hide_env_values = true)]
+    token: String,
+    /// Check the files against the ledger, and send nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// The decimal separator, where a file does not show it.
+    #[arg(long, value_parser = ["point", "comma"])]
+    decimal_sign: Option<String>,
+    /// The order of day and month in dates such as 01/02/2026, where a file does not show it.
+    #[arg(long, value_parser = ["day-first", "month-first"])]
+    date_order: Option<String>,
+}
+
+/// Tells the user how the work is going, without mixing that into the result.
+fn note(text: &str) {
+    // A closed terminal is no reason to stop an import.
+    let _ = writeln!(std::io::stderr(), "{}", crate::statement::escape(text));
+}
+
+impl ImportArgs {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// A file cannot be read, a row would be or was rejected, the web node does not answer, or a balance differs at
+    /// the end.
+    pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let mut node = WebNode::new(&self.url, &self.token)?;
+        let terms = node.terms()?;
+        ensure!(
+            terms.counts_value_dates,
+            "the value dates of this key's owner would not count, so nothing was sent. An operator allows them with \
+             `lockstep ledger-rights {} --value-dates`, together with the rights that it has and --credit for negative balances",
+            terms.participant
+        );
+        let currencies: Currencies =
+            terms.currencies.iter().map(|it| (it.code.clone(), it.decimals)).collect();
+        let mut problems = Problems::default();
+        let files = Files::read(self, &currencies, node.now(), &mut problems)?;
+        problems.check()?;
+        let mut plan = Plan::new(&files, &currencies, &terms);
+        let ids: Vec<_> = files.transfers.iter().map(|row| row.id.as_str()).collect();
+        node.find_transfers(&ids, &mut |found| plan.handle_transfer(&found, &mut problems))?;
+        let names = files.account_names();
+        let requests = plan.finish(&node.find_accounts(&names)?, &mut problems)?;
+        problems.check()?;
+        write_sums(out, &files, &currencies)?;
+        let (opened, limits, transfers) =
+            (requests.opens.len(), requests.limits.len(), requests.transfers.len());
+        let known = files.transfers.len() - transfers;
+        writeln!(
+            out,
+            "to send: {opened} accounts, {limits} limits, {transfers} transfers; {known} transfers were imported before"
+        )?;
+        if self.dry_run {
+            return Ok(writeln!(out, "no row would be rejected; nothing was sent")?);
+        }
+        node.warn_of_rate_limit(opened + limits + transfers);
+        node.send("accounts", requests.opens.iter().map(|row| (row.line, messages::open(row))))?;
+        node.send(
+            "limits",
+            requests.limits.iter().map(|limits| (limits.row.line, messages::limits(limits))),
+        )?;
+        node.send("transfers", requests.transfers.iter().map(|row| (row.line, messages::transfer(row))))?;
+        let differences = requests.differences(&node.find_accounts(&names)?, &currencies)?;
+        if let Some(first) = differences.first() {
+            bail!(
+                "every row was accepted, but {} balances are not those that the files lead to. The first is {first}. If \
+                 others have used these accounts meanwhile, repeat the command, which compares each row with the ledger",
+                differences.len()
+            );
+        }
+        Ok(writeln!(out, "imported: all {} balances agree with the files", requests.balance_count())?)
+    }
+
+    fn spelling(&self) -> Spelling {
+        let sign = |word: &str| if word == "point" { DecimalSign::Point } else { DecimalSign::Comma };
+        let order =
+            |word: &str| if word == "day-first" { DateOrder::DayFirst } else { DateOrder::MonthFirst };
+        Spelling {
+            decimal_sign: self.decimal_sign.as_deref().map(sign),
+            date_order: self.date_order.as_deref().map(order),
+        }
+    }
+}
+
+/// Shows how the transfers were read, for comparison with the system that they come from.
+fn write_sums(out: &mut dyn Write, files: &Files, currencies: &Currencies) -> std::io::Result<()> {
+    let mut sums = BTreeMap::new();
+    for row in &files.transfers {
+        let (count, sum, _, last) =
+            sums.entry(&row.currency).or_insert((0, 0_i128, row.value_date, row.value_date));
+        (*count, *sum, *last) = (*count + 1, sum.saturating_add(row.amount), row.value_date);
+    }
+    for (currency, (count, sum, first, last)) in sums {
+        writeln!(
+            out,
+            "{currency}: {count} transfers, sum {}, from {first} to {last}",
+            format(sum, currencies[currency])
+        )?;
+    }
+    Ok(())
+}

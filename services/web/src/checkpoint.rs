@@ -205,7 +205,9 @@ impl ExchangeState {
         self.attributes.save(to);
         self.ledger.deposited_shares.save(to);
         self.ledger.turnover.save(to);
-        self.wallet.value_dates.save(to);
+        if self.rules.extends_web_checkpoints() {
+            self.wallet.value_dates.save(to);
+        }
     }
 
     /// Serializes a table of logs. While a rollback to 0.5.0 is possible, the changes

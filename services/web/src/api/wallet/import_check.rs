@@ -27,15 +27,15 @@ const MAX_ITEMS: usize = 1_000;
 const ITEMS_PER_REQUEST: usize = 16;
 
 /// The ids and accounts to look up.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "it only describes the body")]
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct ImportCheckRequest {
     /// Ids of requests of this key's owner.
-    #[schema(required = false, max_items = 1000)]
-    transaction_ids: Vec<String>,
+    #[schema(max_items = 1000)]
+    transaction_ids: Option<Vec<String>>,
     /// Names of accounts.
-    #[schema(required = false, max_items = 1000)]
-    accounts: Vec<String>,
+    #[schema(max_items = 1000)]
+    accounts: Option<Vec<String>>,
 }
 
 /// What the ledger has of the ids and accounts, and what this key may import.
@@ -77,7 +77,7 @@ struct ImportCurrency {
     responses(
         (status = 200, description = "what the ledger has", body = ImportCheck, headers(("Lockstep-Seq" = String, description = "the response reflects at least this log position"))),
         (status = 410, description = "one of the ids is used, and its request is no longer kept"),
-        (status = 422, description = "there are too many ids or accounts"),
+        (status = 422, description = "an id or a name is invalid, or there are too many"),
         errors::PositionNotReached,
     ),
 )]
@@ -109,6 +109,10 @@ fn list(fields: &mut Fields, name: &'static str) -> Result<Vec<String>, Problem>
             Code::InvalidField,
             format!("{name} has up to {MAX_ITEMS} items: split it"),
         ));
+    }
+    // The schema cannot state this rule for the items of a list, so breaking it gets 422 and not 400.
+    if let Some(Err(problem)) = items.iter().map(|item| requests::id(name, item)).find(Result::is_err) {
+        return Err(Problem::rule(name, Code::InvalidField, problem.detail));
     }
     Ok(items)
 }

@@ -21,7 +21,6 @@ use cluster::{Acceptor, LeaderHeartbeat, Promise};
 use journal::JournalError;
 use node::SessionNames;
 use node::configuration::Durability;
-use std::io;
 use std::net::SocketAddr;
 use wire::command::AdoptedHistory;
 use wire::{Command, Epoch, Frame, FrameError, Nanos, Position, Seq};
@@ -158,11 +157,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
 
     /// Runs [`CatchUp`], which switches between the live stream and bulk fetches from other loggers. Fetched
     /// frames get the same checks as live ones.
-    fn poll_catch_up(
-        &mut self,
-        now: Nanos,
-        before_first: &mut dyn FnMut() -> io::Result<()>,
-    ) -> anyhow::Result<usize> {
+    fn poll_catch_up(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let mut work = 0;
         while work < MAX_ACTIONS_PER_CYCLE {
             let (Some(epoch), Some(next)) = (self.acceptor.session(), self.acceptor.next_expected()) else {
@@ -196,7 +191,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                         // expect this frame.
                         acceptor.expect_again(frame.header().first_seq());
                     }
-                    append_frame(acceptor, log, frame, None, held_committed, before_first)
+                    append_frame(acceptor, log, frame, None, held_committed)
                         .map(|()| catch_up.handle_applied(now))
                 }
             };
@@ -240,32 +235,22 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         self.stream.schedule_read();
     }
 
-    /// Appends the received frames and writes them as one batch. `before_first` is called before the first
-    /// frame is appended to an empty log.
-    pub(crate) fn poll(
-        &mut self,
-        now: Nanos,
-        before_first: &mut dyn FnMut() -> io::Result<()>,
-    ) -> anyhow::Result<usize> {
-        let work = self.stage_received(now, before_first);
+    /// Appends the received frames and writes them as one batch.
+    pub(crate) fn poll(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let work = self.stage_received(now);
         self.log.write_staged();
         work
     }
 
-    fn stage_received(
-        &mut self,
-        now: Nanos,
-        before_first: &mut dyn FnMut() -> io::Result<()>,
-    ) -> anyhow::Result<usize> {
-        let fetched = self.poll_catch_up(now, before_first)?;
+    fn stage_received(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let fetched = self.poll_catch_up(now)?;
         let Self { log, stream, acceptor, held_committed, .. } = self;
         let mut failed = None;
         let received = stream.poll_batches(now, &mut |batch| {
             let mut taken = 0;
             if failed.is_none() {
                 let append = |(frame, packed)| {
-                    append_frame(acceptor, log, frame, packed, held_committed, before_first)
-                        .map(|()| taken += 1)
+                    append_frame(acceptor, log, frame, packed, held_committed).map(|()| taken += 1)
                 };
                 failed = batch.sequenced().zip(batch.packed()).try_for_each(append).err();
             }
@@ -409,7 +394,6 @@ fn append_frame<L: Log>(
     frame: Result<Frame<'_>, FrameError>,
     packed: Option<&[u8]>,
     committed: &Position,
-    before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
     let frame = frame.map_err(|error| AppendError::Rejected(format!("a message is not a frame: {error}")))?;
     let at = frame.position();
@@ -425,9 +409,6 @@ fn append_frame<L: Log>(
                 "frame {at} belongs to no history that this logger may follow"
             )));
         }
-    }
-    if log.next() == 1 {
-        before_first().map_err(|error| AppendError::Failed(error.into()))?;
     }
     log.stage_frame(&frame, packed).map_err(|error| match error {
         JournalError::NoSpace { .. } => {

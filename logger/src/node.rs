@@ -484,16 +484,14 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     fn receive_frames(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let Self { frames, promise_store, state, .. } = self;
-        let before_first = &mut || {
-            if !state.began {
-                state.began = true;
-                promise_store.save(state)?;
-            }
-            Ok(())
-        };
-        let work = frames.poll(now, before_first).context("the log")?;
-        frames.log().healthy().context("the log")?;
+        let work = self.frames.poll(now).context("the log")?;
+        self.frames.log().healthy().context("the log")?;
+        // This must be stored before the first frame is acknowledged, but only once the log has it. A logger whose
+        // disk had no room for that frame would otherwise give up its vote at the next start.
+        if !self.state.began && self.frames.log().next() > 1 {
+            self.state.began = true;
+            self.promise_store.save(&self.state).context("cannot store the promise")?;
+        }
         Ok(work)
     }
 

@@ -93,6 +93,10 @@ class Calls(Transport):
         """Yields the records of all pages of `list_movements`. `limit` is the size of a page."""
         return self._records("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "movements")
 
+    def cancel_all_orders(self, *, symbol: str | None = None, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> CancelledAll:
+        """Cancels all open orders."""
+        return cast("CancelledAll", self._call("cancelAllOrders", "DELETE", "/v1/order", {"symbol": symbol}, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
     def list_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists orders."""
         return cast("Orders", self._call("listOrders", "GET", "/v1/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
@@ -105,13 +109,13 @@ class Calls(Transport):
         """Enters an order."""
         return cast("Order", self._call("placeOrder", "POST", "/v1/order", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def cancel_all_orders(self, *, symbol: str | None = None, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> CancelledAll:
-        """Cancels all open orders."""
-        return cast("CancelledAll", self._call("cancelAllOrders", "DELETE", "/v1/order", {"symbol": symbol}, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
-
     def batch_orders(self, body: Batch, *, first_attempt_day: str | None = None) -> BatchResults:
         """Carries out several requests."""
         return cast("BatchResults", self._call("batchOrders", "POST", "/v1/order/batch", body=body, takes_day=True, day=first_attempt_day))
+
+    def cancel_order_by_client_order_id(self, client_order_id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Cancels an order by its client order id."""
+        return cast("Order", self._call("cancelOrderByClientOrderId", "DELETE", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
     def get_order_by_client_order_id(self, client_order_id: str, *, first_attempt_day: str | None = None) -> Order:
         """Shows an order by its client order id."""
@@ -121,13 +125,13 @@ class Calls(Transport):
         """Changes an order by its client order id."""
         return cast("Order", self._call("changeOrderByClientOrderId", "PUT", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def cancel_order_by_client_order_id(self, client_order_id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
-        """Cancels an order by its client order id."""
-        return cast("Order", self._call("cancelOrderByClientOrderId", "DELETE", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
-
     def cancel_all_orders_after(self, body: CancelAllAfter) -> Countdown:
         """Sets a dead man's switch, which cancels all open orders unless renewed within the timeout."""
         return cast("Countdown", self._call("cancelAllOrdersAfter", "POST", "/v1/order/cancelAllAfter", body=body))
+
+    def cancel_order(self, id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Cancels an order."""
+        return cast("Order", self._call("cancelOrder", "DELETE", f"/v1/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
     def get_order(self, id: str) -> Order:
         """Shows an order."""
@@ -136,10 +140,6 @@ class Calls(Transport):
     def change_order(self, id: str, body: Change, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Changes an order. It keeps its place in the book if only its quantity falls."""
         return cast("Order", self._call("changeOrder", "PUT", f"/v1/order/{quote(id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
-
-    def cancel_order(self, id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
-        """Cancels an order."""
-        return cast("Order", self._call("cancelOrder", "DELETE", f"/v1/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
     def list_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
         """Lists the executions of all keys and sessions of the key's participant, of any day."""
@@ -153,6 +153,10 @@ class Calls(Transport):
         """Turns the participant's own kill switch on or off."""
         return cast("CancelledAll", self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body, takes_key=True, key=idempotency_key))
 
+    def cancel_participant_orders(self, *, idempotency_key: str | None = None) -> CancelledAll:
+        """Cancels the open orders of all keys and sessions of the key's participant."""
+        return cast("CancelledAll", self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order", takes_key=True, key=idempotency_key))
+
     def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists the orders of all keys and sessions of the key's participant."""
         return cast("Orders", self._call("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
@@ -160,10 +164,6 @@ class Calls(Transport):
     def iter_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Order]:
         """Yields the records of all pages of `list_participant_orders`. `limit` is the size of a page."""
         return self._records("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
-
-    def cancel_participant_orders(self, *, idempotency_key: str | None = None) -> CancelledAll:
-        """Cancels the open orders of all keys and sessions of the key's participant."""
-        return cast("CancelledAll", self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order", takes_key=True, key=idempotency_key))
 
     def cancel_participant_order(self, id: str, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels an order of any key or session of the key's participant."""
@@ -173,29 +173,29 @@ class Calls(Transport):
         """Gives the server's time."""
         return cast("ServerTime", self._call("getTime", "GET", "/v1/time"))
 
-    def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
+    def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
         """Lists the accounts of this key's owner."""
-        return cast("WalletAccounts", self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+        return cast("WalletAccounts", self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
 
-    def iter_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[WalletAccount]:
+    def iter_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[WalletAccount]:
         """Yields the records of all pages of `list_wallet_accounts`. `limit` is the size of a page."""
-        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}, "accounts")
+        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}, "accounts")
 
     def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
         """Opens an account."""
         return cast("OpenedAccount", self._call("openWalletAccount", "POST", "/v1/wallet/accounts", body=body))
 
-    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccount:
+    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccount:
         """Shows an account, at present or at a past moment."""
-        return cast("WalletAccount", self._call("getWalletAccount", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+        return cast("WalletAccount", self._call("getWalletAccount", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
 
-    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
+    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
         """Lists the changes of an account's balances."""
-        return cast("Postings", self._call("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
+        return cast("Postings", self._call("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
 
-    def iter_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[PostingView]:
+    def iter_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[PostingView]:
         """Yields the records of all pages of `list_wallet_history`. `limit` is the size of a page."""
-        return self._records("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}, "postings")
+        return self._records("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}, "postings")
 
     def set_wallet_account_limits(self, account: str, body: NewLimits, *, idempotency_key: str | None = None) -> Executed:
         """Replaces the limits of a balance. The key needs `manage_accounts`."""
@@ -241,6 +241,10 @@ class Calls(Transport):
         """Releases reserved money."""
         return cast("Executed", self._call("voidHold", "POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", body=body, takes_key=True, key=idempotency_key))
 
+    def check_import(self, body: ImportCheckRequest, *, min_seq: int | str | None = None, consistent: bool | None = None) -> ImportCheck:
+        """Looks up many ids and accounts before an import. It changes nothing, but needs the scope `transfer`."""
+        return cast("ImportCheck", self._call("checkImport", "POST", "/v1/wallet/import_check", {"min_seq": min_seq, "consistent": consistent}, body=body))
+
     def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
         return cast("Postings", self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
@@ -249,21 +253,21 @@ class Calls(Transport):
         """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
         return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
 
-    def get_wallet_sums(self, *, prefix: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletSums:
+    def get_wallet_sums(self, *, prefix: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletSums:
         """Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's."""
-        return cast("WalletSums", self._call("getWalletSums", "GET", "/v1/wallet/sums", {"prefix": prefix, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+        return cast("WalletSums", self._call("getWalletSums", "GET", "/v1/wallet/sums", {"prefix": prefix, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
 
     def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money between several accounts at once."""
         return cast("Executed", self._call("transferLegs", "POST", "/v1/wallet/transfers", body=body, takes_key=True, key=idempotency_key))
 
-    def get_transfer(self, transaction_id: str, *, min_seq: int | str | None = None, consistent: bool | None = None) -> TransferView:
-        """Shows a request's outcome."""
-        return cast("TransferView", self._call("getTransfer", "GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}", {"min_seq": min_seq, "consistent": consistent}))
-
     def cancel_transfer(self, transaction_id: str) -> TransferView:
         """Blocks future requests with this id, and shows the outcome if one was already executed."""
         return cast("TransferView", self._call("cancelTransfer", "DELETE", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}"))
+
+    def get_transfer(self, transaction_id: str, *, min_seq: int | str | None = None, consistent: bool | None = None) -> TransferView:
+        """Shows a request's outcome."""
+        return cast("TransferView", self._call("getTransfer", "GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}", {"min_seq": min_seq, "consistent": consistent}))
 
     def reverse_transfer(self, transaction_id: str, body: NewReversal | None = None) -> Executed:
         """Reverses a transfer or a posted hold, at most once."""

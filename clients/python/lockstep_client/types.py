@@ -16,6 +16,24 @@ class Account(TypedDict):
     positions: list[Position]  #: The position in each instrument.
 
 
+class AccountChange(TypedDict):
+    """A change of an account other than of its money."""
+
+    account: str  #: The account's name.
+    limits: NotRequired[BalanceLimits | None]
+    metadata: NotRequired[dict[str, Any] | None]  #: All of the new metadata. Present only with the types `opened` and `metadata`.
+    moved_to: NotRequired[str | None]  #: The cluster to which the account has moved, if any.
+    number: int  #: The account's number, as used by operators.
+    overdraft: bool  #: Whether transfers may overdraw the account after the change.
+    seq: int  #: The position in the log. All changes and postings of a group have the same one.
+    status: StatusName  #: The account's status after the change.
+    time: int  #: The time of the change, in Unix milliseconds.
+    type: AccountChangeType  #: What has happened.
+
+
+AccountChangeType: TypeAlias = 'Literal["opened", "status", "limits", "metadata", "moved"]'
+
+
 class Annotations(TypedDict):
     """A request's metadata, value date and links to reversals."""
 
@@ -205,11 +223,11 @@ class Change(TypedDict):
 
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
-    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
-    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
-    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
-    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. A change that omits it keeps it.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it.
 
 
 class ChangeOf(TypedDict):
@@ -220,11 +238,11 @@ class ChangeOf(TypedDict):
     idempotencyKey: NotRequired[str | None]  #: The request's idempotency key.
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
-    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
-    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop.
+    stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it.
+    stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
-    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
-    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
+    trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. A change that omits it keeps it.
+    trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it.
 
 
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
@@ -330,6 +348,34 @@ class Holds(TypedDict):
 
     holds: list[TransferView]  #: The holds.
     next: NotRequired[str | None]  #: The next page's cursor: pass it as `before`. Null on the last page.
+
+
+class ImportCheck(TypedDict):
+    """What the ledger has of the ids and accounts, and what this key may import."""
+
+    accounts: list[WalletAccount]  #: The accounts that belong to this key's owner.
+    counts_value_dates: bool  #: Whether the value dates of this key's owner count.
+    currencies: list[ImportCurrency]  #: All currencies.
+    may_import_credit: bool  #: Whether its value dates count and it may also set a negative `min_balance`.
+    may_manage: bool  #: Whether this key may set limits.
+    participant: int  #: The number of this key's owner.
+    rate_limit: int  #: The number of requests that this key may send in a second.
+    taken_names: list[str]  #: The names that belong to other participants.
+    transfers: list[TransferView]  #: The requests whose ids are used.
+
+
+class ImportCheckRequest(TypedDict):
+    """The ids and accounts to look up."""
+
+    accounts: NotRequired[list[str] | None]  #: Names of accounts.
+    transaction_ids: NotRequired[list[str] | None]  #: Ids of requests of this key's owner.
+
+
+class ImportCurrency(TypedDict):
+    """A currency of the ledger."""
+
+    code: str  #: The currency code.
+    decimals: int  #: The number of digits after the decimal point.
 
 
 class Key(TypedDict):
@@ -920,3 +966,24 @@ class WalletSums(TypedDict):
     """Summed balances."""
 
     sums: list[WalletSum]  #: One for each currency that any of the accounts holds.
+
+
+class Webhook(TypedDict):
+    """The body of a webhook."""
+
+    data: WebhookData  #: What has happened.
+    timestamp: str  #: The log's time, in RFC 3339.
+    type: WebhookType  #: What it reports.
+
+
+class WebhookData(TypedDict):
+    """What has happened at one position of the log."""
+
+    changes: NotRequired[list[AccountChange] | None]  #: The changes of accounts. Present only with the type `wallet.accounts`.
+    cluster: str  #: The name of the cluster.
+    participant: int  #: The owner of the accounts.
+    postings: list[PostingView]  #: The postings. Empty unless the type is `wallet.postings`.
+    seq: int  #: The position in the log.
+
+
+WebhookType: TypeAlias = 'Literal["wallet.accounts", "wallet.postings", "wallet.history_removed"]'

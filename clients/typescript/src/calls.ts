@@ -73,6 +73,10 @@ export class Calls extends Transport {
   listMovements(parameters: { type?: api.MovementType; include?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Movements> {
     return this.call({ name: 'listMovements', method: 'GET', path: `/v1/movement`, query: { type: parameters.type, include: parameters.include, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
+  /** Cancels all open orders. */
+  cancelAllOrders(parameters: { symbol?: string; idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.CancelledAll> {
+    return this.call({ name: 'cancelAllOrders', method: 'DELETE', path: `/v1/order`, query: { symbol: parameters.symbol }, takesKey: true, key: parameters.idempotencyKey }, options);
+  }
   /** Lists orders. */
   listOrders(parameters: { status?: api.OrderFilter; symbol?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Orders> {
     return this.call({ name: 'listOrders', method: 'GET', path: `/v1/order`, query: { status: parameters.status, symbol: parameters.symbol, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
@@ -81,13 +85,13 @@ export class Calls extends Transport {
   placeOrder(body: api.NewOrder, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
     return this.call({ name: 'placeOrder', method: 'POST', path: `/v1/order`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
-  /** Cancels all open orders. */
-  cancelAllOrders(parameters: { symbol?: string; idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.CancelledAll> {
-    return this.call({ name: 'cancelAllOrders', method: 'DELETE', path: `/v1/order`, query: { symbol: parameters.symbol }, takesKey: true, key: parameters.idempotencyKey }, options);
-  }
   /** Carries out several requests. */
   batchOrders(body: api.Batch, options?: CallOptions): Promise<api.BatchResults> {
     return this.call({ name: 'batchOrders', method: 'POST', path: `/v1/order/batch`, body }, options);
+  }
+  /** Cancels an order by its client order id. */
+  cancelOrderByClientOrderId(clientOrderId: string, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
+    return this.call({ name: 'cancelOrderByClientOrderId', method: 'DELETE', path: `/v1/order/byClientOrderId/${encodeURIComponent(clientOrderId)}`, takesKey: true, key: parameters.idempotencyKey }, options);
   }
   /** Shows an order by its client order id. */
   getOrderByClientOrderId(clientOrderId: string, options?: CallOptions): Promise<api.Order> {
@@ -97,13 +101,13 @@ export class Calls extends Transport {
   changeOrderByClientOrderId(clientOrderId: string, body: api.Change, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
     return this.call({ name: 'changeOrderByClientOrderId', method: 'PUT', path: `/v1/order/byClientOrderId/${encodeURIComponent(clientOrderId)}`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
-  /** Cancels an order by its client order id. */
-  cancelOrderByClientOrderId(clientOrderId: string, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
-    return this.call({ name: 'cancelOrderByClientOrderId', method: 'DELETE', path: `/v1/order/byClientOrderId/${encodeURIComponent(clientOrderId)}`, takesKey: true, key: parameters.idempotencyKey }, options);
-  }
   /** Sets a dead man's switch, which cancels all open orders unless renewed within the timeout. */
   cancelAllOrdersAfter(body: api.CancelAllAfter, options?: CallOptions): Promise<api.Countdown> {
     return this.call({ name: 'cancelAllOrdersAfter', method: 'POST', path: `/v1/order/cancelAllAfter`, body }, options);
+  }
+  /** Cancels an order. */
+  cancelOrder(id: string, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
+    return this.call({ name: 'cancelOrder', method: 'DELETE', path: `/v1/order/${encodeURIComponent(id)}`, takesKey: true, key: parameters.idempotencyKey }, options);
   }
   /** Shows an order. */
   getOrder(id: string, options?: CallOptions): Promise<api.Order> {
@@ -113,10 +117,6 @@ export class Calls extends Transport {
   changeOrder(id: string, body: api.Change, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
     return this.call({ name: 'changeOrder', method: 'PUT', path: `/v1/order/${encodeURIComponent(id)}`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
-  /** Cancels an order. */
-  cancelOrder(id: string, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Order> {
-    return this.call({ name: 'cancelOrder', method: 'DELETE', path: `/v1/order/${encodeURIComponent(id)}`, takesKey: true, key: parameters.idempotencyKey }, options);
-  }
   /** Lists the executions of all keys and sessions of the key's participant, of any day. */
   listParticipantExecutions(parameters: { symbol?: string; orderId?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Executions> {
     return this.call({ name: 'listParticipantExecutions', method: 'GET', path: `/v1/participant/execution`, query: { symbol: parameters.symbol, orderId: parameters.orderId, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
@@ -125,13 +125,13 @@ export class Calls extends Transport {
   turnKillSwitch(body: api.KillSwitch, parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
     return this.call({ name: 'turnKillSwitch', method: 'POST', path: `/v1/participant/killSwitch`, body, takesKey: true, key: parameters.idempotencyKey }, parameters);
   }
-  /** Lists the orders of all keys and sessions of the key's participant. */
-  listParticipantOrders(parameters: { status?: api.OrderFilter; symbol?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Orders> {
-    return this.call({ name: 'listParticipantOrders', method: 'GET', path: `/v1/participant/order`, query: { status: parameters.status, symbol: parameters.symbol, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
-  }
   /** Cancels the open orders of all keys and sessions of the key's participant. */
   cancelParticipantOrders(parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
     return this.call({ name: 'cancelParticipantOrders', method: 'DELETE', path: `/v1/participant/order`, takesKey: true, key: parameters.idempotencyKey }, parameters);
+  }
+  /** Lists the orders of all keys and sessions of the key's participant. */
+  listParticipantOrders(parameters: { status?: api.OrderFilter; symbol?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Orders> {
+    return this.call({ name: 'listParticipantOrders', method: 'GET', path: `/v1/participant/order`, query: { status: parameters.status, symbol: parameters.symbol, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
   /** Cancels an order of any key or session of the key's participant. */
   cancelParticipantOrder(id: string, parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
@@ -142,20 +142,20 @@ export class Calls extends Transport {
     return this.call({ name: 'getTime', method: 'GET', path: `/v1/time` }, options);
   }
   /** Lists the accounts of this key's owner. */
-  listWalletAccounts(parameters: { prefix?: string; limit?: number; before?: string; at?: api.Time; seq?: number | string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccounts> {
-    return this.call({ name: 'listWalletAccounts', method: 'GET', path: `/v1/wallet/accounts`, query: { prefix: parameters.prefix, limit: parameters.limit, before: parameters.before, at: parameters.at, seq: parameters.seq, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  listWalletAccounts(parameters: { prefix?: string; limit?: number; before?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccounts> {
+    return this.call({ name: 'listWalletAccounts', method: 'GET', path: `/v1/wallet/accounts`, query: { prefix: parameters.prefix, limit: parameters.limit, before: parameters.before, at: parameters.at, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Opens an account. */
   openWalletAccount(body: api.NewAccount, options?: CallOptions): Promise<api.OpenedAccount> {
     return this.call({ name: 'openWalletAccount', method: 'POST', path: `/v1/wallet/accounts`, body }, options);
   }
   /** Shows an account, at present or at a past moment. */
-  getWalletAccount(account: string, parameters: { at?: api.Time; seq?: number | string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccount> {
-    return this.call({ name: 'getWalletAccount', method: 'GET', path: `/v1/wallet/accounts/${encodeURIComponent(account)}`, query: { at: parameters.at, seq: parameters.seq, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  getWalletAccount(account: string, parameters: { at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccount> {
+    return this.call({ name: 'getWalletAccount', method: 'GET', path: `/v1/wallet/accounts/${encodeURIComponent(account)}`, query: { at: parameters.at, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Lists the changes of an account's balances. */
-  listWalletHistory(account: string, parameters: { startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.Postings> {
-    return this.call({ name: 'listWalletHistory', method: 'GET', path: `/v1/wallet/accounts/${encodeURIComponent(account)}/history`, query: { startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  listWalletHistory(account: string, parameters: { startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.Postings> {
+    return this.call({ name: 'listWalletHistory', method: 'GET', path: `/v1/wallet/accounts/${encodeURIComponent(account)}/history`, query: { startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Replaces the limits of a balance. The key needs `manage_accounts`. */
   setWalletAccountLimits(account: string, body: api.NewLimits, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Executed> {
@@ -197,25 +197,29 @@ export class Calls extends Transport {
   voidHold(transaction_id: string, body?: api.VoidHold | null, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Executed> {
     return this.call({ name: 'voidHold', method: 'POST', path: `/v1/wallet/holds/${encodeURIComponent(transaction_id)}/void`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
+  /** Looks up many ids and accounts before an import. It changes nothing, but needs the scope `transfer`. */
+  checkImport(body: api.ImportCheckRequest, parameters: { min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.ImportCheck> {
+    return this.call({ name: 'checkImport', method: 'POST', path: `/v1/wallet/import_check`, query: { min_seq: parameters.min_seq, consistent: parameters.consistent }, body }, options);
+  }
   /** Lists or searches the changes of all accounts of this key's owner, in the order of the log. */
   listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
     return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
   }
   /** Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's. */
-  getWalletSums(parameters: { prefix?: string; at?: api.Time; seq?: number | string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletSums> {
-    return this.call({ name: 'getWalletSums', method: 'GET', path: `/v1/wallet/sums`, query: { prefix: parameters.prefix, at: parameters.at, seq: parameters.seq, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  getWalletSums(parameters: { prefix?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletSums> {
+    return this.call({ name: 'getWalletSums', method: 'GET', path: `/v1/wallet/sums`, query: { prefix: parameters.prefix, at: parameters.at, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Transfers money between several accounts at once. */
   transferLegs(body: api.LegsTransfer, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Executed> {
     return this.call({ name: 'transferLegs', method: 'POST', path: `/v1/wallet/transfers`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
-  /** Shows a request's outcome. */
-  getTransfer(transaction_id: string, parameters: { min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.TransferView> {
-    return this.call({ name: 'getTransfer', method: 'GET', path: `/v1/wallet/transfers/${encodeURIComponent(transaction_id)}`, query: { min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
-  }
   /** Blocks future requests with this id, and shows the outcome if one was already executed. */
   cancelTransfer(transaction_id: string, options?: CallOptions): Promise<api.TransferView> {
     return this.call({ name: 'cancelTransfer', method: 'DELETE', path: `/v1/wallet/transfers/${encodeURIComponent(transaction_id)}` }, options);
+  }
+  /** Shows a request's outcome. */
+  getTransfer(transaction_id: string, parameters: { min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.TransferView> {
+    return this.call({ name: 'getTransfer', method: 'GET', path: `/v1/wallet/transfers/${encodeURIComponent(transaction_id)}`, query: { min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Reverses a transfer or a posted hold, at most once. */
   reverseTransfer(transaction_id: string, body?: api.NewReversal | null, options?: CallOptions): Promise<api.Executed> {

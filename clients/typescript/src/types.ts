@@ -13,6 +13,32 @@ export interface Account {
   positions: Array<Position>;
 }
 
+/** A change of an account other than of its money. */
+export interface AccountChange {
+  /** The account's name. */
+  account: string;
+  limits?: BalanceLimits | null;
+  /** All of the new metadata. Present only with the types `opened` and `metadata`. */
+  metadata?: Record<string, unknown> | null;
+  /** The cluster to which the account has moved, if any. */
+  moved_to?: string | null;
+  /** The account's number, as used by operators. */
+  number: number;
+  /** Whether transfers may overdraw the account after the change. */
+  overdraft: boolean;
+  /** The position in the log. All changes and postings of a group have the same one. */
+  seq: number;
+  /** The account's status after the change. */
+  status: StatusName;
+  /** The time of the change, in Unix milliseconds. */
+  time: number;
+  /** What has happened. */
+  type: AccountChangeType;
+}
+
+/** What has happened to an account. */
+export type AccountChangeType = "opened" | "status" | "limits" | "metadata" | "moved";
+
 /** A request's metadata, value date and links to reversals. */
 export interface Annotations {
   /** Client-defined key-value pairs, visible only to the participant that sent the request. */
@@ -234,15 +260,15 @@ export interface Change {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
-  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it. */
   stopLossLimit?: Decimal | null;
-  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it. */
   stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
-  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. A change that omits it keeps it. */
   trailingBasisPoints?: number | null;
-  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it. */
   trailingTicks?: number | null;
 }
 
@@ -258,15 +284,15 @@ export interface ChangeOf {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
-  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. */
+  /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it. */
   stopLossLimit?: Decimal | null;
-  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. */
+  /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it. */
   stopLossPrice?: Decimal | null;
   /** The new stop price. */
   stopPrice?: Decimal | null;
-  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent. A change that omits it keeps it. */
   trailingBasisPoints?: number | null;
-  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
+  /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it. */
   trailingTicks?: number | null;
 }
 
@@ -395,6 +421,44 @@ export interface Holds {
   holds: Array<TransferView>;
   /** The next page's cursor: pass it as `before`. Null on the last page. */
   next?: string | null;
+}
+
+/** What the ledger has of the ids and accounts, and what this key may import. */
+export interface ImportCheck {
+  /** The accounts that belong to this key's owner. */
+  accounts: Array<WalletAccount>;
+  /** Whether the value dates of this key's owner count. */
+  counts_value_dates: boolean;
+  /** All currencies. */
+  currencies: Array<ImportCurrency>;
+  /** Whether its value dates count and it may also set a negative `min_balance`. */
+  may_import_credit: boolean;
+  /** Whether this key may set limits. */
+  may_manage: boolean;
+  /** The number of this key's owner. */
+  participant: number;
+  /** The number of requests that this key may send in a second. */
+  rate_limit: number;
+  /** The names that belong to other participants. */
+  taken_names: Array<string>;
+  /** The requests whose ids are used. */
+  transfers: Array<TransferView>;
+}
+
+/** The ids and accounts to look up. */
+export interface ImportCheckRequest {
+  /** Names of accounts. */
+  accounts?: Array<string> | null;
+  /** Ids of requests of this key's owner. */
+  transaction_ids?: Array<string> | null;
+}
+
+/** A currency of the ledger. */
+export interface ImportCurrency {
+  /** The currency code. */
+  code: string;
+  /** The number of digits after the decimal point. */
+  decimals: number;
 }
 
 /** An API key. */
@@ -1060,7 +1124,7 @@ export interface Tickers {
   tickers: Array<Ticker>;
 }
 
-/** milliseconds since the Unix epoch, or a time of ISO 8601 */
+/** milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted */
 export type Time = number | string;
 
 /** An order's time in force. */
@@ -1205,3 +1269,30 @@ export interface WalletSums {
   /** One for each currency that any of the accounts holds. */
   sums: Array<WalletSum>;
 }
+
+/** The body of a webhook. */
+export interface Webhook {
+  /** What has happened. */
+  data: WebhookData;
+  /** The log's time, in RFC 3339. */
+  timestamp: string;
+  /** What it reports. */
+  type: WebhookType;
+}
+
+/** What has happened at one position of the log. */
+export interface WebhookData {
+  /** The changes of accounts. Present only with the type `wallet.accounts`. */
+  changes?: Array<AccountChange> | null;
+  /** The name of the cluster. */
+  cluster: string;
+  /** The owner of the accounts. */
+  participant: number;
+  /** The postings. Empty unless the type is `wallet.postings`. */
+  postings: Array<PostingView>;
+  /** The position in the log. */
+  seq: number;
+}
+
+/** What a webhook reports. */
+export type WebhookType = "wallet.accounts" | "wallet.postings" | "wallet.history_removed";

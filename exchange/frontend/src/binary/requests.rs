@@ -699,8 +699,8 @@ pub(crate) fn read_logon(
 }
 
 /// `ConditionalOrder` and `ConditionalReplace` call the trailing distances `trailTicks` and `trailBasisPoints`.
-fn with_conditional_names(error: Invalid) -> Invalid {
-    let text =
+fn with_conditional_names(mut error: Invalid) -> Invalid {
+    error.text =
         error.text.replace("trailingTicks", "trailTicks").replace("trailingBasisPoints", "trailBasisPoints");
-    Invalid { text, ..error }
+    error
 }

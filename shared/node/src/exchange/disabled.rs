@@ -8,9 +8,9 @@ use crate::configuration::{Configuration, ConfigurationError};
 /// The exchange's keys are accepted but not parsed, so that validation can reject them by name.
 pub(crate) mod raw {
     pub(crate) use serde::de::{
-        IgnoredAny as Account, IgnoredAny as Calendar, IgnoredAny as Currency, IgnoredAny as Day,
-        IgnoredAny as Instrument, IgnoredAny as Participant, IgnoredAny as Reset, IgnoredAny as Session,
-        IgnoredAny as TimeOfDay, IgnoredAny as ZoneName,
+        IgnoredAny as Account, IgnoredAny as Calendar, IgnoredAny as Currency, IgnoredAny as Customers,
+        IgnoredAny as Day, IgnoredAny as Instrument, IgnoredAny as Participant, IgnoredAny as Reset,
+        IgnoredAny as Session, IgnoredAny as TimeOfDay, IgnoredAny as ZoneName,
     };
 }
 

@@ -194,7 +194,7 @@ impl Coverage {
             OwnedEvent::Cancelled(b) => self.add(format!("cancelled: {:?}", b.reason)),
             OwnedEvent::Replaced(b) if b.is_trigger() => self.add("stop-loss triggered".to_owned()),
             OwnedEvent::Accepted(b) if b.order.predecessor().is_some() => {
-                self.add("stop-loss continued".to_owned())
+                self.add("stop-loss continued".to_owned());
             }
             OwnedEvent::Restated(b) if { b.order.order }.is_quote() => self.add("quote reduced".to_owned()),
             OwnedEvent::MassCancelled(b) if { b.request }.is_empty() => self.add("quotes pulled".to_owned()),

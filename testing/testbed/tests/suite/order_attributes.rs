@@ -196,7 +196,7 @@ impl Order {
                 "price" if has_stop_loss => params["takeProfitPrice"] = json!(number),
                 "price" => price = Some(number),
                 "stopLossLimit" => {
-                    (price, params["takeProfitPrice"]) = (Some(number), json!(self.get("price")))
+                    (price, params["takeProfitPrice"]) = (Some(number), json!(self.get("price")));
                 }
                 "stopPrice" if self.has_attributes() => {}
                 "stopPrice" => params["triggerPrice"] = json!(number),

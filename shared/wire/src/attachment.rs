@@ -62,6 +62,8 @@ pub enum AttachmentKind {
     TrailedStop = 0x0F,
     /// [`Continued`](crate::stops::Continued).
     Continued = 0x10,
+    /// [`ReduceOnly`](crate::contracts::ReduceOnly).
+    ReduceOnly = 0x11,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -219,6 +221,16 @@ pub enum AttachmentKind {
     TooOld = 0xC9,
     /// The [`MovedStop`](crate::stops::MovedStop)s of a bust or correction.
     MovedStops = 0xCA,
+    /// [`Contract`](crate::contracts::Contract).
+    Contract = 0xCB,
+    /// A contract's [description](crate::contracts::description).
+    Description = 0xCC,
+    /// [`PositionChange`](crate::contracts::PositionChange).
+    PositionChange = 0xCD,
+    /// [`PositionShrank`](crate::contracts::PositionShrank).
+    PositionShrank = 0xCE,
+    /// The [`ContractHolding`](crate::contracts::ContractHolding)s of an account.
+    ContractHoldings = 0xCF,
 }
 
 /// An attachment with a fixed layout.

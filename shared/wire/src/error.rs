@@ -49,7 +49,7 @@ pub enum FrameError {
         found: u8,
     },
     /// The kind is unknown or unexpected, such as an event where a command is required.
-    #[error("kind 0x{kind:02x} is not known here")]
+    #[error("kind 0x{kind:02x} is not known here: if a later release wrote it, upgrade this program")]
     UnknownKind {
         /// The kind byte.
         kind: u8,

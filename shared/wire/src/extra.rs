@@ -8,7 +8,8 @@ use crate::bodies::bodies;
 use crate::operators::OperatorAction;
 #[cfg(feature = "exchange")]
 use crate::{
-    AccountId, AccountName, ClOrdId, CompId, InstrumentId, ParticipantId, ParticipantName, Price, SessionId,
+    AccountId, AccountName, ClOrdId, CompId, CurrencyId, InstrumentId, ParticipantId, ParticipantName, Price,
+    Qty, SessionId, Symbol,
     batch::LedgerRights,
     customers::{CustomerTerms, SessionLogin},
     keys::{Scopes, TokenHash},
@@ -80,7 +81,7 @@ bodies! {
         session: SessionId,
     }
 
-    /// Asks for the next slice of the pending mass cancels. Every gateway sends it when it has handled a slice,
+    /// Asks for the next slice of the pending mass cancels or settlements. Every gateway sends it when it has handled a slice,
     /// and only the first has an effect. Since rules version 9.
     0x39 NextSlice for "exchange" {
         /// The command that produced the previous slice.
@@ -288,6 +289,52 @@ bodies! {
         limit: Nanos,
     }
 
+    /// Lists a [contract](crate::contracts) under an id that the engine chooses. Its description is attached, and so may be
+    /// a tick table, a fee schedule and a minimum value. Produces an `InstrumentDefined` and a `ContractChanged`.
+    ///
+    /// This command and the next two exist since rules version 10. Their last event confirms the command.
+    0x7B ListContract for "exchange" {
+        /// Its symbol.
+        symbol: Symbol,
+        /// The currency in which it is paid.
+        currency: CurrencyId,
+        /// The number of decimal places in a price.
+        price_decimals: u8,
+        /// The number of decimal places in a quantity.
+        quantity_decimals: u8,
+        /// The smallest price step.
+        tick: Price,
+        /// Quantities are multiples of this.
+        lot: Qty,
+        /// The highest final price.
+        cap: Price,
+        /// When trading stops.
+        expiry: Nanos,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+
+    /// Changes when trading in a contract stops.
+    0x7C EndContract for "exchange" {
+        /// The contract.
+        instrument: InstrumentId,
+        /// The new expiry. With 0, or any other time that has passed, trading stops now.
+        at: Nanos,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+
+    /// Names the final price of a contract that has ended, and begins to pay its positions. A repetition with the same
+    /// price succeeds and changes nothing.
+    0x7D SettleContract for "exchange" {
+        /// The contract.
+        instrument: InstrumentId,
+        /// The final price, from 0 to the cap. It need not be a multiple of the tick.
+        price: Price,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+
     /// Adds to the audit trail an operator's instruction that the supervisors carried out without the engine,
     /// such as draining a node. Only supervisors issue this command, and it changes no state. Since rules
     /// version 8.
@@ -355,7 +402,12 @@ impl<'a> AnyCommand<'a> {
             #[cfg(feature = "exchange")]
             Self::Extra(ExtraCommand::NextSlice(_)) => Rules(9),
             #[cfg(feature = "exchange")]
-            Self::Extra(ExtraCommand::SetMaxOrderAge(_)) => Rules(10),
+            Self::Extra(
+                ExtraCommand::SetMaxOrderAge(_)
+                | ExtraCommand::ListContract(_)
+                | ExtraCommand::EndContract(_)
+                | ExtraCommand::SettleContract(_),
+            ) => Rules(10),
             Self::Extra(ExtraCommand::AuditNote(note))
                 if note.request as u8 >= crate::operators::ClusterRequest::SetOperator as u8 =>
             {
@@ -408,7 +460,10 @@ impl<'a> AnyCommand<'a> {
                 | ExtraCommand::SetFeeTier(SetFeeTier { act, .. })
                 | ExtraCommand::SetCustomerTerms(SetCustomerTerms { act, .. })
                 | ExtraCommand::SetCustomerLimits(SetCustomerLimits { act, .. })
-                | ExtraCommand::VoidHold(VoidHold { act, .. }),
+                | ExtraCommand::VoidHold(VoidHold { act, .. })
+                | ExtraCommand::ListContract(ListContract { act, .. })
+                | ExtraCommand::EndContract(EndContract { act, .. })
+                | ExtraCommand::SettleContract(SettleContract { act, .. }),
             ) => Some(*act),
             #[cfg(feature = "exchange")]
             Self::Extra(

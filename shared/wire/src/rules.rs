@@ -275,4 +275,6 @@ behaviours! {
     checks_calls_on_fast_path since 10;
     /// A web node's checkpoint covers the changes of accounts and the value dates. Earlier releases cannot read it.
     extends_web_checkpoints since 10;
+    /// Operators list contracts, which anyone may sell first and which end in a payment.
+    has_contracts since 10;
 }

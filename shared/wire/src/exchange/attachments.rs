@@ -65,7 +65,7 @@ attachments! {
     /// Attached to a delivery watermark: the last report that the client is known to have read. Since rules
     /// version 9.
     ConfirmedReport(ReportSeq);
-    /// Marks the last `Cancelled` event of a slice of a large mass cancel. Gateways respond with
+    /// Marks the last event of a slice of a large mass cancel, or of a contract's settlement. Gateways respond with
     /// [`NextSlice`](crate::extra::NextSlice). The value is always 1. Since rules version 9.
     EndOfSlice(u8);
     /// Marks the rejection of a new order or a replace that was older than the

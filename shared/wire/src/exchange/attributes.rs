@@ -5,6 +5,7 @@
 //! iterate over [`ALL`], so a new attribute needs a row, an attachment, and its behaviour in the engine.
 
 use crate::attachment::{Attachment, AttachmentBuffer, AttachmentKind, Attachments};
+use crate::contracts::ReduceOnly;
 use crate::stops::{StopLoss, Trail, Unnamed};
 use crate::terms::{OrderType, Terms};
 use crate::{Price, Rules};
@@ -115,6 +116,11 @@ attributes! {
     /// hundredths of a percent.
     TRAILING_BASIS_POINTS = 5, "trailingBasisPoints", ValueType::Count(Trail::WHOLE - 1), since 9,
     FIX Some((5057, "TrailBasisPoints")), for Some(OrderType::Stop), OnReplace::KeptOrSuperseded, in Trail.basis_points;
+
+    /// For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace
+    /// cannot change this.
+    REDUCE_ONLY = 6, "reduceOnly", ValueType::Flag, since 10, FIX Some((5058, "ReduceOnly")),
+    for None, OnReplace::KeptOrSuperseded, in ReduceOnly.0;
 }
 
 impl Attribute {

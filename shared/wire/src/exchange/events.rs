@@ -5,10 +5,35 @@ use crate::prelude::VERSION;
 use crate::{Epoch, Event, EventBody, EventData, EventExtension, FrameError, MAX_FRAME_LEN, NodeId, Term};
 use zerocopy::{IntoBytes, KnownLayout, TryFromBytes};
 
+/// Events of this and higher kinds are [safe to skip](Event::is_skippable).
+pub const FIRST_SKIPPABLE_KIND: u8 = 0xF0;
+
 impl<'a> Event<'a> {
     /// The body, read in place.
     pub fn data(&self) -> Result<EventData<'a>, FrameError> {
         EventData::read(self.header().kind, self.parts().0)
+    }
+
+    /// Whether a reader that does not know this kind of event may ignore it. Later releases choose such a kind for an
+    /// event that changes no order, balance or definition.
+    #[inline]
+    #[must_use]
+    pub fn is_skippable(&self) -> bool {
+        self.header().kind >= FIRST_SKIPPABLE_KIND
+    }
+
+    /// Like [`Event::data`], but returns `None` for an event that is [safe to skip](Event::is_skippable), and for one that
+    /// has its own accessor: [`Event::contract`] or [`Event::compact_transfers`]. A reader must stop at an error.
+    #[inline]
+    pub fn base_data(&self) -> Result<Option<EventData<'a>>, FrameError> {
+        match self.data() {
+            Err(_)
+                if self.is_skippable() || self.contract().is_some() || self.compact_transfers().is_some() =>
+            {
+                Ok(None)
+            }
+            data => data.map(Some),
+        }
     }
 
     /// Returns the body if the event is of `B`'s kind and its fields are valid. Any extension or attachments
@@ -45,12 +70,17 @@ pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata
 /// Writes only the event header and returns the full event's length. The caller writes the body.
 #[inline(always)]
 pub fn write_header<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
+    write_header_of::<B>(B::KIND as u8, to, metadata)
+}
+
+#[inline(always)]
+pub(crate) fn write_header_of<B>(kind: u8, to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
     const { assert!(EVENT_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };
     let length = EVENT_HEADER_LEN + size_of::<B>();
     let header = EventHeader {
         crc: 0,
         length: u16::try_from(length).expect("asserted above: at most MAX_FRAME_LEN"),
-        kind: B::KIND as u8,
+        kind,
         version: VERSION,
         outbound: metadata.outbound,
         spoken_in: Epoch(0),

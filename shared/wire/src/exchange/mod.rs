@@ -7,6 +7,7 @@ pub mod auction;
 pub mod batch;
 pub mod calendar;
 pub(crate) mod commands;
+pub mod contracts;
 pub mod customers;
 pub(crate) mod events;
 pub mod extension;

@@ -12,7 +12,7 @@ type Row = (u8, OperatorPermission, bool);
 
 /// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
 #[rustfmt::skip]
-const COMMANDS: [Row; 40] = [
+const COMMANDS: [Row; 43] = [
     // `define`: lists an instrument. One without fees reaches no money.
     (CommandKind::DefineInstrument as u8, Market, true),
     // `halt`, `phase`: changes the trading phase.
@@ -25,6 +25,10 @@ const COMMANDS: [Row; 40] = [
     (ExtraCommandKind::SetReference as u8, Market, false),
     // `market`: changes ticks, lots and fees, or delists. Only fees reach money: a rebate gives the taker's fee to the maker.
     (ExtraCommandKind::SetMarket as u8, Market, true),
+    // `contract list`: lists a contract. One without fees reaches no money.
+    (ExtraCommandKind::ListContract as u8, Market, true),
+    // `contract end`: stops trading in a contract, or changes its expiry.
+    (ExtraCommandKind::EndContract as u8, Market, false),
     // `participant`: stops a participant's trading, or allows it.
     (CommandKind::SetTrading as u8, Market, false),
     // `cancel`: cancels an order.
@@ -43,6 +47,8 @@ const COMMANDS: [Row; 40] = [
     (CommandKind::MoveMoney as u8, Money, false),
     // `deposit`, `withdraw`: moves shares.
     (CommandKind::MoveShares as u8, Money, false),
+    // `contract settle`: names a contract's final price, and pays its positions.
+    (ExtraCommandKind::SettleContract as u8, Money, false),
     // `limits`: sets the risk limits of an account.
     (CommandKind::SetLimits as u8, Money, false),
     // `account`: freezes, closes or reopens an account, or allows an overdraft.
@@ -100,11 +106,12 @@ const COMMANDS: [Row; 40] = [
 /// applied before.
 fn sets_fees(encoded: &AdminCommand) -> bool {
     let schedule = encoded.parts().1.get(AttachmentKind::FeeSchedule);
+    let has_rates = schedule.is_some_and(|rates| rates.iter().any(|byte| *byte != 0));
     match encoded.any_command() {
         Ok(AnyCommand::Base(Command::DefineInstrument(body))) => {
-            (body.terms.maker_fee, body.terms.taker_fee) != (0, 0)
-                || schedule.is_some_and(|rates| rates.iter().any(|byte| *byte != 0))
+            (body.terms.maker_fee, body.terms.taker_fee) != (0, 0) || has_rates
         }
+        Ok(AnyCommand::Extra(ExtraCommand::ListContract(_))) => has_rates,
         _ => schedule.is_some(),
     }
 }
@@ -116,14 +123,14 @@ fn is_harmless(encoded: &AdminCommand) -> bool {
     let only_reads = |scopes| Scopes::READ.includes(scopes);
     let Ok(command) = encoded.any_command() else { return false };
     match command {
-        AnyCommand::Base(Command::DefineInstrument(_)) | AnyCommand::Extra(ExtraCommand::SetMarket(_)) => {
-            true
-        }
+        AnyCommand::Base(Command::DefineInstrument(_))
+        | AnyCommand::Extra(ExtraCommand::SetMarket(_) | ExtraCommand::ListContract(_)) => true,
         // A command that withdraws a four-eyes proposal carries only the kind of the proposed command. It
         // cannot show whether a proposed instrument had fees, so withdrawing any such proposal counts as
         // harmless.
         AnyCommand::Extra(ExtraCommand::WithdrawProposal(body)) => {
-            body.proposed == CommandKind::DefineInstrument as u8
+            [CommandKind::DefineInstrument as u8, ExtraCommandKind::ListContract as u8]
+                .contains(&body.proposed)
         }
         AnyCommand::Base(Command::AssignSession(body)) => ParticipantId(0) == { body.participant },
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => only_reads(body.scopes),
@@ -155,6 +162,7 @@ pub(crate) fn priority(command: &AdminCommand) -> Priority {
     let is_urgent = match command.any_command() {
         Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
         Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
+        Ok(AnyCommand::Extra(ExtraCommand::EndContract(body))) => wire::Nanos(0) == { body.at },
         Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_) | ExtraCommand::WithdrawProposal(_))) => true,
         Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
         Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
@@ -255,6 +263,19 @@ mod tests {
         assert_eq!(list(free, &[zero, Fees { maker: -500_000, taker: 500_000 }]), lacks(Money));
         assert_eq!(list(InstrumentTerms { maker_fee: 1, ..free }, &[zero]), lacks(Money));
         assert_eq!(list(InstrumentTerms { taker_fee: 1, ..free }, &[zero]), lacks(Money));
+    }
+
+    #[test]
+    fn a_contract_is_listed_by_one_operator_unless_it_has_fees() {
+        let kind = ExtraCommandKind::ListContract as u8;
+        let list = |fees: Fees| {
+            let mut attached = AttachmentBuffer::default();
+            attached.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
+            let command = AdminCommand { kind, body: vec![0; size_of::<wire::extra::ListContract>()] };
+            check(&OperatorRequest::Command(command.with(attached.get())), &[Money], &[("a", &[Market])])
+        };
+        assert_eq!(list(Fees::default()), Ok(()));
+        assert_eq!(list(Fees { maker: 0, taker: 1 }), lacks(Money));
     }
 
     #[test]

@@ -67,7 +67,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         f.write_str("; the request was too old")?;
     }
     if attached.get(AttachmentKind::EndOfSlice).is_some() {
-        f.write_str("; more cancellations follow")?;
+        f.write_str("; another slice follows")?;
     }
     if let Some(ConfirmedReport(report)) = attached.value() {
         write!(f, "; the client has read report {report}")?;
@@ -87,6 +87,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     strings(f, attached)?;
     super::keys::attachments(f, attached)?;
     super::markets::attachments(f, attached)?;
+    super::contracts::attachments(f, attached)?;
     super::quotes::attachments(f, attached)?;
     super::batches::attachments(f, attached)
 }

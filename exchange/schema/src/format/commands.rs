@@ -388,7 +388,7 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             write!(f, "recall ids: for session {}", { body.session })
         }
         AnyCommand::Extra(ExtraCommand::NextSlice(body)) => {
-            write!(f, "next slice of cancellations: after that of command {}", { body.after })
+            write!(f, "next slice: after that of command {}", { body.after })
         }
         AnyCommand::Extra(ExtraCommand::SetMaxOrderAge(body)) => {
             write!(f, "set maximum order age: {} ms", { body.limit }.0 / wire::Nanos::MILLI.0)
@@ -401,6 +401,9 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             body.rights,
             shared::operator(body.act)
         ),
+        AnyCommand::Extra(ExtraCommand::ListContract(body)) => super::contracts::list(f, body),
+        AnyCommand::Extra(ExtraCommand::EndContract(body)) => super::contracts::end(f, body),
+        AnyCommand::Extra(ExtraCommand::SettleContract(body)) => super::contracts::settle(f, body),
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),
         AnyCommand::Extra(ExtraCommand::RevokeKey(body)) => super::keys::revoke(f, body),
         AnyCommand::Extra(ExtraCommand::TrustSession(body)) => super::keys::trust(f, body),

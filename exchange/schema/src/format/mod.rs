@@ -6,6 +6,7 @@
 mod attachments;
 mod batches;
 mod commands;
+mod contracts;
 mod events;
 mod keys;
 mod markets;
@@ -61,6 +62,10 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
             attachments::attachments(f, step.encoded().attachments())
         });
     }
+    if let Some(body) = event.contract() {
+        contracts::event(f, body)?;
+        return attachments::attachments(f, event.attachments());
+    }
     match event.data() {
         // A participant's ledger operation made this change, so there is no operator (`act`) to print. The
         // attachments show the operation.
@@ -73,6 +78,13 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
             )?;
         }
         Ok(data) => events::event_data(f, &data)?,
+        Err(_) if event.is_skippable() => {
+            return write!(
+                f,
+                "an event of a later release, of kind {:#04x}, which is safe to skip",
+                event.header().kind
+            );
+        }
         Err(error) => return write!(f, "unreadable: {error}"),
     }
     event.extension().map_or(Ok(()), |extension| events::extension(f, extension))?;

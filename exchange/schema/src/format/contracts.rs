@@ -1,0 +1,87 @@
+//! Formats the commands, events and attachments of contracts.
+
+use super::{Utc, shared};
+use std::fmt;
+use wire::contracts::{
+    self, Contract, ContractChanged, ContractEvent, ContractHolding, ContractPosition, ContractState,
+    PositionChange, PositionSettled, PositionShrank,
+};
+use wire::extra::{EndContract, ListContract, SettleContract};
+use wire::{AttachmentKind, Attachments, Nanos};
+
+pub(super) fn list(f: &mut fmt::Formatter<'_>, body: &ListContract) -> fmt::Result {
+    let ListContract { symbol, currency, price_decimals, quantity_decimals, tick, lot, cap, expiry, act } =
+        *body;
+    write!(
+        f,
+        "list contract: {symbol:?} in currency {currency}, {price_decimals} price decimals, {quantity_decimals} quantity \
+         decimals, tick {tick}, lot {lot}, cap {cap}, expiry {}{}",
+        Utc(expiry),
+        shared::operator(act)
+    )
+}
+
+pub(super) fn end(
+    f: &mut fmt::Formatter<'_>,
+    &EndContract { instrument, at, act }: &EndContract,
+) -> fmt::Result {
+    let when = if at == Nanos(0) { "now".to_owned() } else { format!("at {}", Utc(at)) };
+    write!(f, "end contract: instrument {instrument} {when}{}", shared::operator(act))
+}
+
+pub(super) fn settle(f: &mut fmt::Formatter<'_>, body: &SettleContract) -> fmt::Result {
+    let SettleContract { instrument, price, act } = *body;
+    write!(f, "settle contract: instrument {instrument} at {price}{}", shared::operator(act))
+}
+
+pub(super) fn event(f: &mut fmt::Formatter<'_>, event: ContractEvent<'_>) -> fmt::Result {
+    match event {
+        ContractEvent::ContractChanged(&ContractChanged { instrument, contract, pool, act }) => {
+            write!(f, "contract changed: instrument {instrument} ")?;
+            state(f, contract)?;
+            write!(f, ", pool {pool}{}", shared::operator(act))
+        }
+        ContractEvent::PositionSettled(body) => {
+            let PositionSettled { account, instrument, size, price, paid, realized, pool } = *body;
+            write!(
+                f,
+                "position settled: account {account}, {size} of instrument {instrument} at {price}, paid {paid}, result \
+                 {realized}, pool {pool}"
+            )
+        }
+        other => write!(f, "{other:?}"),
+    }
+}
+
+/// Writes the attachments about contracts, each preceded by a semicolon.
+pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
+    if let Some(contract) = attached.value() {
+        f.write_str("; contract ")?;
+        state(f, contract)?;
+    }
+    if attached.get(AttachmentKind::Description).is_some() {
+        write!(f, "; description {:?}", contracts::description(attached))?;
+    }
+    if let Some(PositionChange { paid, realized, position: after, pool }) = attached.value() {
+        write!(f, "; paid {paid}, result {realized}, pool {pool}, ")?;
+        position(f, after)?;
+    }
+    if attached.value::<PositionShrank>().is_some() {
+        write!(f, "; {}", PositionShrank::TEXT)?;
+    }
+    for holding in attached.list::<ContractHolding>(AttachmentKind::ContractHoldings) {
+        write!(f, "; in instrument {} ", { holding.instrument })?;
+        position(f, holding.position)?;
+    }
+    Ok(())
+}
+
+fn state(f: &mut fmt::Formatter<'_>, Contract { cap, expiry, final_price, state }: Contract) -> fmt::Result {
+    write!(f, "{}, cap {cap}, expiry {}", state.name(), Utc(expiry))?;
+    if state >= ContractState::Settling { write!(f, ", final price {final_price}") } else { Ok(()) }
+}
+
+fn position(f: &mut fmt::Formatter<'_>, position: ContractPosition) -> fmt::Result {
+    let ContractPosition { size, loan, cost, realized } = position;
+    write!(f, "position {size} with loan {loan}, cost {cost} and result {realized}")
+}

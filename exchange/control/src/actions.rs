@@ -2,11 +2,13 @@
 //! The text appears in the audit trail, in approval requests and in the console.
 
 mod commands;
+mod contracts;
 mod phrases;
 
 pub use commands::{describe_command, kind_of, kinds};
 
 use phrases::{Phrases, add_currency, login};
+use wire::contracts::{Contract, ContractEvent};
 use wire::operators::{Balance, Debt, Echo};
 use wire::terms::{InstrumentTerms, OperatorAction};
 use wire::{
@@ -38,13 +40,19 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
     if event.header().copied().is_some() {
         return None;
     }
+    if let Some(ContractEvent::ContractChanged(body)) = event.contract() {
+        return Some((say.contract_changed(body)?, body.act));
+    }
     if let Some(extra) = event.extra() {
         return describe_extra(extra, &say);
     }
     Some(match event.data().ok()? {
         EventData::RulesActivated(body) => (format!("activate rules {}", { body.rules }), unnamed),
         EventData::CurrencyDefined(body) => (add_currency(body.code, body.decimals), unnamed),
-        EventData::InstrumentDefined(body) => (say.list(&body.terms), unnamed),
+        EventData::InstrumentDefined(body) => match say.attached.value() {
+            Some(Contract { cap, expiry, .. }) => (say.list_contract(&body.terms, cap, expiry), unnamed),
+            None => (say.list(&body.terms), unnamed),
+        },
         EventData::ParticipantDefined(body) => {
             (format!("create {}", say.participant(body.participant)), unnamed)
         }

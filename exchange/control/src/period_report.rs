@@ -4,7 +4,7 @@
 use crate::trial_balance::{Asset, COLUMNS, Group, Row, TrialBalance};
 use decimals::amount::format;
 use std::collections::{BTreeMap, VecDeque};
-use wire::{AccountId, Nanos, Outbound};
+use wire::{AccountId, InstrumentId, Nanos, Outbound};
 
 /// A report lists at most this many late postings, the most recently booked ones. It counts all of them.
 pub const MAX_LATE_POSTINGS: usize = 1_000;
@@ -54,6 +54,8 @@ pub struct Question {
 pub enum Holder {
     /// An account of a participant.
     Account(AccountId),
+    /// The pool of a contract.
+    Pool(InstrumentId),
     /// The house account that collects trading fees.
     Fees,
     /// The house account that is debited for deposits.
@@ -149,6 +151,7 @@ impl PeriodSums {
                 Holder::Account(account) => {
                     name_of(account).map_or(Group::Numbered, |name| closing.group_of(&name))
                 }
+                Holder::Pool(_) => Group::Pools,
                 Holder::Fees => Group::Fees,
                 Holder::Bank => Group::Bank,
             };

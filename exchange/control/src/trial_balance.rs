@@ -34,6 +34,8 @@ pub enum Group {
     LeftOut,
     /// One account of the payment service, or one transit account.
     Operator(String),
+    /// The pools of all contracts, which hold what the open positions will be paid.
+    Pools,
     /// The house account that collects trading fees.
     Fees,
     /// The house account that is debited for deposits.
@@ -56,6 +58,7 @@ impl Group {
             Self::Other => "other accounts".to_owned(),
             Self::LeftOut => "groups left out".to_owned(),
             Self::Operator(name) => name.clone(),
+            Self::Pools => "contract pools".to_owned(),
             Self::Fees => "fees".to_owned(),
             Self::Bank => "bank".to_owned(),
         }

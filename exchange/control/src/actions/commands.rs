@@ -10,7 +10,7 @@ use wire::operators::ClusterRequest;
 use wire::terms::DropCopy;
 use wire::{
     AnyCommand, AttachmentKind, Attachments, Command, CommandKind, ExtraCommand, ExtraCommandKind,
-    ParticipantId,
+    InstrumentId, ParticipantId,
 };
 
 const UNKNOWN: &str = "give a command that this release does not know";
@@ -144,6 +144,11 @@ fn describe_extra(command: ExtraCommand<'_>, say: &Phrases<'_>) -> Option<String
     Some(match command {
         ExtraCommand::SetReference(body) => say.reference(body.instrument, body.price),
         ExtraCommand::SetMarket(body) => say.market(body.instrument),
+        ExtraCommand::ListContract(body) => {
+            say.list_contract(&body.terms(InstrumentId::default()), body.cap, body.expiry)
+        }
+        ExtraCommand::EndContract(body) => say.end_contract(body.instrument, body.at),
+        ExtraCommand::SettleContract(body) => say.settle_contract(body.instrument, body.price),
         ExtraCommand::SetFeeTier(body) => say.tier(body.participant, body.tier),
         ExtraCommand::CreateCustomer(body) => {
             let key = if { body.token } == TokenHash::NONE {

@@ -19,7 +19,7 @@ use wire::{
 };
 
 /// Escapes invisible characters, with which a customer's name could disguise the text around it.
-fn visible(text: &str) -> String {
+pub(super) fn visible(text: &str) -> String {
     let show = |letter: char| {
         if wire::strings::is_hidden(letter) {
             letter.escape_unicode().to_string()
@@ -99,7 +99,7 @@ impl Phrases<'_> {
         format!("session {}", self.names.session(id).unwrap_or_else(|| id.to_string()))
     }
 
-    fn symbol(&self, id: InstrumentId) -> String {
+    pub(super) fn symbol(&self, id: InstrumentId) -> String {
         match self.names.instrument(id) {
             Some(terms) => terms.symbol.to_string(),
             None if id == InstrumentId::ALL => "all instruments".to_owned(),
@@ -107,7 +107,7 @@ impl Phrases<'_> {
         }
     }
 
-    fn code(&self, id: CurrencyId) -> String {
+    pub(super) fn code(&self, id: CurrencyId) -> String {
         self.names.currency(id).map_or_else(|| format!("currency {id}"), |(code, _)| code.to_string())
     }
 
@@ -119,7 +119,7 @@ impl Phrases<'_> {
         )
     }
 
-    fn price(&self, price: Price, id: InstrumentId) -> String {
+    pub(super) fn price(&self, price: Price, id: InstrumentId) -> String {
         decimal(price.0, self.names.instrument(id).map_or(0, |terms| terms.price_decimals))
     }
 
@@ -351,10 +351,13 @@ impl Phrases<'_> {
             from => format!("tick {} from {}", price(tick), price(from)),
         });
         let lot = self.attached.value().map(|Lot(lot)| format!("lot {}", decimal(lot.0, qty_decimals)));
+        ticks.chain(lot).chain(self.fee_tiers()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Describes each tier of the attached fee schedule.
+    pub(super) fn fee_tiers(&self) -> impl Iterator<Item = String> {
         let tiers = Fees::all_of(self.attached).iter().enumerate();
-        let tiers = tiers.map(|(tier, &Fees { maker, taker })| {
-            format!("tier {tier} {}", fees(maker.into(), taker.into()))
-        });
-        ticks.chain(lot).chain(tiers).collect::<Vec<_>>().join(", ")
+        tiers
+            .map(|(tier, &Fees { maker, taker })| format!("tier {tier} {}", fees(maker.into(), taker.into())))
     }
 }

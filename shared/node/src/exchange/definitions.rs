@@ -13,6 +13,9 @@ use wire::{
 
 /// The reference data defined in the log. A node builds it from all events, or from a snapshot and the events
 /// after it. A sequencer builds it from commands instead.
+///
+/// Contracts are left out, with their limits and permissions. No configuration can name one, and they come and go by the
+/// thousand, so keeping them would make this grow without a bound.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Definitions {
     pub(super) currencies: BTreeMap<CurrencyId, (CurrencyCode, u8)>,
@@ -52,15 +55,15 @@ impl Definitions {
                 self.assign(assigned.session, assigned.participant);
             }
             EventData::SessionNamed(named) => self.set_comp_id(named.session, named.comp_id),
-            EventData::InstrumentDefined(defined) => {
+            EventData::InstrumentDefined(defined) if !{ defined.terms.instrument }.is_contract() => {
                 self.instruments.insert({ defined.terms }.instrument, defined.terms);
             }
             EventData::BandsChanged(changed) => self.set_bands(changed.instrument, changed.bands),
             EventData::LeadChanged(changed) => self.set_lead(changed.instrument, changed.lead),
-            EventData::LimitsChanged(changed) => {
+            EventData::LimitsChanged(changed) if !{ changed.instrument }.is_contract() => {
                 self.limits.insert((changed.account, changed.instrument), changed.limits);
             }
-            EventData::PermissionChanged(changed) => {
+            EventData::PermissionChanged(changed) if !{ changed.instrument }.is_contract() => {
                 self.permissions.insert((changed.account, changed.instrument), changed.permission);
             }
             EventData::LimitRaised(raised) => {
@@ -114,10 +117,10 @@ impl Definitions {
             }
             Command::SetBands(body) => self.set_bands(body.instrument, body.bands),
             Command::SetLead(body) => self.set_lead(body.instrument, body.lead),
-            Command::SetLimits(body) => {
+            Command::SetLimits(body) if !{ body.instrument }.is_contract() => {
                 self.limits.insert((body.account, body.instrument), body.limits);
             }
-            Command::SetPermission(body) => {
+            Command::SetPermission(body) if !{ body.instrument }.is_contract() => {
                 self.permissions.insert((body.account, body.instrument), body.permission);
             }
             // Keep the maximum, because engines reject a value that does not exceed the current limit.

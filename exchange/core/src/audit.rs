@@ -1,6 +1,7 @@
 //! Checks of the invariants: on the whole state, or after each command in debug builds.
 
 use crate::accounts::{Accounts, Holding, HoldingId};
+use crate::contracts::audit::audit_contracts;
 use crate::exchange::Exchange;
 use crate::instruments::MatchingTerms;
 use crate::ledger::audit_ledger;
@@ -10,6 +11,7 @@ use crate::orders::expiry::Timer;
 use book::{Disorder, LadderId, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::command::{Phase, Side};
+use wire::contracts::ContractState;
 use wire::{AccountId, CurrencyId, InstrumentId, Money, OrderId, Qty, Seq, SessionId};
 
 /// Up to this many open orders, a debug build checks the whole state after every command.
@@ -239,6 +241,7 @@ fn audit_orders(exchange: &Exchange) -> Result<(), Violation> {
     audit_expiries(exchange)?;
     audit_holdings(exchange)?;
     audit_ledger(exchange)?;
+    audit_contracts(exchange)?;
     audit_totals(exchange)
 }
 
@@ -349,6 +352,9 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
         }
         if let Some((currency, amount)) = order.exposure().withheld(&market, order.leaves()) {
             *needs.entry((order.view.account, currency)).or_default() += amount;
+        } else if market.id.is_contract() {
+            let amount = accounts.contracts.reservation(&market, order.exposure(), order.leaves());
+            *needs.entry((order.view.account, market.currency)).or_default() += amount;
         }
     }
     for (id, account, instrument, kept) in accounts.holdings() {
@@ -370,7 +376,7 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that money and shares were neither created nor lost. In each currency, all balances plus the
+/// Checks that money and shares were neither created nor lost. In each currency, all balances and pools plus the
 /// collected fees (the house account `fees`) must equal deposits less withdrawals (owed by the house account
 /// `bank`).
 fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
@@ -378,6 +384,10 @@ fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
     let mut found: BTreeMap<CurrencyId, i128> = BTreeMap::new();
     for (_, currency, cash) in exchange.all_balances() {
         *found.entry(currency).or_default() += cash.available.0 + cash.withheld.0;
+    }
+    for (id, listed) in &accounts.contracts.listed {
+        let currency = exchange.instruments.get(*id).map(|found| found.market.currency).unwrap_or_default();
+        *found.entry(currency).or_default() += listed.pool.0;
     }
     for (currency, defined) in accounts.currencies() {
         let found = Money(found.get(&currency).copied().unwrap_or_default() + defined.collected.0);
@@ -392,7 +402,9 @@ fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
     for instrument in exchange.instruments.iter() {
         let id = instrument.market.id;
         let (found, moved) = (held.get(&id).copied().unwrap_or_default(), accounts.shares(id));
-        if found != moved {
+        // A settlement closes long and short positions one by one.
+        let is_settling = accounts.contracts.get(id).is_some_and(|it| it.state == ContractState::Settling);
+        if found != moved && !is_settling {
             return Err(Violation::Shares { instrument: id, found, moved });
         }
     }

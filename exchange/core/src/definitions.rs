@@ -84,6 +84,7 @@ impl Exchange {
             if found.price_controls() != PriceControls::default() {
                 attached.add(&found.price_controls());
             }
+            self.describe_contract(found.market.id, &mut attached);
             write_attached(&mut to, metadata, &InstrumentDefined { terms: found.terms }, attached.get());
         }
         if has_settings {

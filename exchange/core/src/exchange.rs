@@ -11,6 +11,8 @@ use crate::administration::customer_terms::CustomerSettings;
 use crate::administration::proposals::Proposals;
 use crate::auctions::phases::{reject_command, reject_extra};
 use crate::auctions::unfunded_buys::WatchedBuys;
+use crate::contracts::ContractTimers;
+use crate::contracts::orders::ReduceOnlyOrders;
 use crate::instruments::{Instruments, MatchingTerms};
 use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
@@ -90,6 +92,8 @@ pub struct Exchange {
     pub(crate) pending_cancels: PendingCancels,
     pub(crate) expiries: Expiries,
     pub(crate) stop_index: StopIndex,
+    pub(crate) reduce_only: ReduceOnlyOrders,
+    pub(crate) contract_timers: ContractTimers,
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
     pub(crate) protections: Protections,
@@ -223,6 +227,8 @@ impl Exchange {
             pending_cancels: PendingCancels::default(),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
             stop_index: StopIndex::default(),
+            reduce_only: ReduceOnlyOrders::new(),
+            contract_timers: ContractTimers::new(),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
             protections: Protections::default(),
@@ -322,6 +328,9 @@ impl Exchange {
         self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Open(slot));
         if order.echo != EchoId::NONE {
             self.index_condition(slot);
+            if order.is_reduce_only() {
+                self.reduce_only.insert((order.position_key(), order.id()), slot);
+            }
         }
     }
 
@@ -358,12 +367,15 @@ impl Exchange {
         self.orders.remove(slot);
     }
 
-    /// Cancels the order's expiry timer and its stop condition, if it has them. Must be called before the order
-    /// is removed.
+    /// Cancels the order's expiry timer and its stop condition, if it has them, and takes a reduce-only order out of its
+    /// index. Must be called before the order is removed.
     #[inline(always)]
     pub(crate) fn cancel_triggers(&mut self, slot: Slot) {
-        if !self.stop_index.is_empty() && self.orders.record(slot).echo != EchoId::NONE {
-            self.unindex_condition(slot);
+        if self.orders.record(slot).echo != EchoId::NONE {
+            if !self.stop_index.is_empty() {
+                self.unindex_condition(slot);
+            }
+            self.unindex_reduce_only(slot);
         }
         let timer = self.orders.timer(slot);
         if timer != Timer::NONE {
@@ -426,10 +438,11 @@ impl Exchange {
             || self.ledger.holds.due(now).is_some()
             || self.disconnects.is_any_due(now)
             || self.next_call_end <= now
+            || self.contract_timers.next <= now
     }
 
     /// Fires the timers that are due by the command's timestamp: order expiry, hold expiry, cancel on
-    /// disconnect, the next slice of a mass cancel, and the end of auction calls.
+    /// disconnect, the next slice of a mass cancel, the end of auction calls, and the timers of contracts.
     #[inline]
     fn end_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
@@ -445,6 +458,9 @@ impl Exchange {
         }
         if self.next_call_end <= now {
             self.end_due_calls(context);
+        }
+        if self.contract_timers.next <= now {
+            self.end_due_contracts(context);
         }
     }
 
@@ -662,7 +678,19 @@ impl Exchange {
         context: &mut CommandContext<'_>,
         execute: impl FnOnce(&mut Self, &B) -> Result<(), RejectReason>,
     ) {
-        match execute(self, command) {
+        let done = execute(self, command);
+        self.confirm(command, act, done, context);
+    }
+
+    /// Emits the generic acknowledgement of an operator's command, or its rejection.
+    fn confirm<B: ExtraCommandBody>(
+        &self,
+        command: &B,
+        act: OperatorAction,
+        done: Result<(), RejectReason>,
+        context: &mut CommandContext<'_>,
+    ) {
+        match done {
             Ok(()) => self.announce_executed(command, act, context),
             Err(reason) => reject_extra(B::KIND, reason, context),
         }
@@ -812,7 +840,22 @@ impl StateMachine for Exchange {
                 self.set_market(command, context);
                 crate::audit::after_command(self, input);
             }
-            ExtraCommand::NextSlice(body) => self.report_next_slice(body.after, context),
+            ExtraCommand::ListContract(body) => {
+                let done = self.list_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::EndContract(body) => {
+                let done = self.end_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::SettleContract(body) => {
+                let done = self.settle_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::NextSlice(body) => {
+                self.report_next_slice(body.after, context);
+                self.settle_next_slice(body.after, context);
+            }
             ExtraCommand::SetMaxOrderAge(body) => self.max_order_age = body.limit,
             ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
             // If the active rules version has no ledger batches, the command is ignored. No rejection is

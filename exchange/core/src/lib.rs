@@ -89,6 +89,7 @@ mod administration;
 mod auctions;
 mod audit;
 mod collections;
+mod contracts;
 mod definitions;
 mod exchange;
 mod executor;
@@ -113,7 +114,7 @@ pub use sessions::disconnects::CancelOnDisconnectState;
 pub use sessions::{DeliveryState, Owner, Session};
 pub use sink::EventSink;
 pub use snapshot::SnapshotError;
-pub use view::{BookView, HoldView, LevelView};
+pub use view::{BookView, ContractView, HoldView, LevelView};
 
 #[allow(deprecated)]
 pub use {replica::Behind, sessions::Told, sessions::disconnects::Departure};

@@ -10,6 +10,7 @@ use crate::sessions::Session;
 use crate::sessions::disconnects::CancelOnDisconnectState;
 use book::{LadderId, Level};
 use wire::command::{AccountStatus, Overdraft, Side};
+use wire::contracts::{Contract, ContractPosition};
 use wire::event::OrderView;
 use wire::{
     AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Epoch, InstrumentId, Money, Nanos,
@@ -55,6 +56,20 @@ pub struct HoldView {
     pub expires: Nanos,
 }
 
+/// A contract that has not been removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ContractView<'a> {
+    /// The id of its instrument.
+    pub id: InstrumentId,
+    /// Its terms and state.
+    pub contract: Contract,
+    /// The money that its positions have paid in advance.
+    pub pool: Money,
+    /// The question, or whatever else decides the final price.
+    pub description: &'a str,
+}
+
 impl<'a> BookView<'a> {
     fn level(&self, level: &Level) -> LevelView {
         let price = self.market.price(level.key());
@@ -88,6 +103,38 @@ impl<'a> BookView<'a> {
 }
 
 impl Exchange {
+    /// A contract, unless it has been removed.
+    #[must_use]
+    pub fn contract(&self, id: InstrumentId) -> Option<ContractView<'_>> {
+        let listed = self.accounts.contracts.listed.get(&id)?;
+        Some(ContractView {
+            id,
+            contract: listed.contract,
+            pool: listed.pool,
+            description: &listed.description,
+        })
+    }
+
+    /// All contracts, by id.
+    pub fn contracts(&self) -> impl Iterator<Item = ContractView<'_>> {
+        self.accounts.contracts.listed.keys().filter_map(|id| self.contract(*id))
+    }
+
+    /// An account's position in a contract, which may be empty.
+    #[must_use]
+    pub fn position(&self, account: AccountId, contract: InstrumentId) -> ContractPosition {
+        self.accounts.contracts.position((contract, account))
+    }
+
+    /// All positions that are not empty, by contract and account.
+    pub fn positions(&self) -> impl Iterator<Item = (AccountId, InstrumentId, ContractPosition)> {
+        self.accounts
+            .contracts
+            .positions
+            .iter()
+            .map(|(&(id, account), &(position, _))| (account, id, position))
+    }
+
     /// The current capacity limits: the initial ones, unless the log has changed them.
     #[must_use]
     pub fn limits(&self) -> &Limits {

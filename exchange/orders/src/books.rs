@@ -293,10 +293,12 @@ impl Books {
     /// Validates the event fully before changing any state, so that an error leaves the books untouched.
     fn apply_checked(&mut self, event: &Event<'_>) -> Result<Touched, Fault> {
         let header = event.header();
-        if header.copied().is_some() || event.compact_transfers().is_some() {
+        if header.copied().is_some() {
             return Ok(Touched::Nothing);
         }
-        let Some(data) = event.data().map_err(Fault::Body)?.normalized() else { return Ok(Touched::Nothing) };
+        let Some(data) = event.base_data().map_err(Fault::Body)?.and_then(EventData::normalized) else {
+            return Ok(Touched::Nothing);
+        };
         match data {
             EventData::Accepted(body) => {
                 let view = checks::accepted(header, body)?;

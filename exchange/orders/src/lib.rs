@@ -18,6 +18,7 @@
 //!   or where they were saved.
 //! - An event that contradicts earlier ones is rejected as [`Inconsistent`] and changes nothing. This means
 //!   that an event is missing or the engine is faulty.
+//! - An unknown event is ignored if it is [safe to skip](wire::Event::is_skippable), and is otherwise rejected too.
 //! - After each command's last event, orders, levels and queues match the engine's.
 //! - Either view can be saved between any two events. A restored view behaves as if it had applied all
 //!   events.

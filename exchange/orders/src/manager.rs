@@ -149,10 +149,12 @@ impl OrderManager {
         let header = event.header();
         let session = header.session;
         self.reports.check(header)?;
-        if header.copied().is_some() || event.compact_transfers().is_some() {
+        if header.copied().is_some() {
             return Ok(Outcome::Nothing);
         }
-        let Some(data) = event.data().map_err(Fault::Body)?.normalized() else { return Ok(Outcome::Nothing) };
+        let Some(data) = event.base_data().map_err(Fault::Body)?.and_then(EventData::normalized) else {
+            return Ok(Outcome::Nothing);
+        };
         if let EventData::Filled(body) = data {
             return self.filled(header, &data, body);
         }

@@ -15,6 +15,7 @@ pub(crate) mod unused_holdings;
 use crate::accounts::cash::CashTable;
 use crate::collections::index::HashIndex;
 use crate::collections::registry::Registry;
+use crate::contracts::positions::Contracts;
 use crate::ledger::{AccountTerms, FIRST_ACCOUNT, LedgerAccounts, places};
 use crate::limits::{Limits, MAX_HOLDINGS, MAX_SHARES};
 use memory::{ReservedVec, prefetch};
@@ -192,6 +193,8 @@ pub(crate) struct Accounts {
     pub(crate) rows: ReservedVec<HoldingRow>,
     /// Per-instrument overrides of accounts' risk limits.
     own_limits: ReservedVec<RiskLimits>,
+    /// The unused indexes of `own_limits`.
+    vacant_limits: Vec<u32>,
     index: HashIndex,
     /// A direct-mapped cache of recently used or prefetched holdings. Not part of the replicated state.
     recent: Box<[HoldingId; RECENT_HOLDINGS]>,
@@ -204,6 +207,7 @@ pub(crate) struct Accounts {
     holdings_by_owner: Registry<u32>,
     /// By instrument: shares deposited less shares withdrawn.
     pub(crate) shares: Vec<i128>,
+    pub(crate) contracts: Contracts,
 }
 
 impl Accounts {
@@ -219,6 +223,7 @@ impl Accounts {
             opened_rights: BTreeMap::new(),
             rows: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
             own_limits: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
+            vacant_limits: Vec::new(),
             index: HashIndex::new(holdings),
             recent: Box::new([HoldingId::NONE; RECENT_HOLDINGS]),
             holdings,
@@ -226,6 +231,7 @@ impl Accounts {
             maybe_unused: Vec::with_capacity(1024),
             holdings_by_owner: Registry::new(limits.participants, 0),
             shares: vec![0; limits.instruments as usize],
+            contracts: Contracts::default(),
         }
     }
 
@@ -581,10 +587,23 @@ impl Accounts {
     pub(crate) fn set_own_limits(&mut self, id: HoldingId, limits: RiskLimits) {
         let row = &mut self.rows[id.0 as usize];
         if row.own_limits == ACCOUNT_LIMITS {
+            row.own_limits = self.vacant_limits.pop().unwrap_or(ACCOUNT_LIMITS);
+        }
+        if row.own_limits == ACCOUNT_LIMITS {
             row.own_limits = u32::try_from(self.own_limits.len()).expect("as many as holdings at most");
             self.own_limits.push(limits);
         } else {
             self.own_limits[row.own_limits as usize] = limits;
+        }
+    }
+
+    /// Drops the accounts' own limits and permissions in the instruments that were removed.
+    pub(crate) fn clear_rights(&mut self, is_removed: impl Fn(InstrumentId) -> bool) {
+        for row in
+            self.rows.iter_mut().filter(|row| row.instrument.is_contract() && is_removed(row.instrument))
+        {
+            self.vacant_limits.extend(Some(row.own_limits).filter(|at| *at != ACCOUNT_LIMITS));
+            (row.own_limits, row.permission) = (ACCOUNT_LIMITS, None);
         }
     }
 
@@ -657,7 +676,7 @@ impl Accounts {
 
     /// Shares deposited less shares withdrawn; below zero only where short sales are possible.
     pub(crate) fn shares(&self, instrument: InstrumentId) -> i128 {
-        self.shares[instrument.0 as usize]
+        self.shares.get(instrument.0 as usize).copied().unwrap_or(0)
     }
 
     // Deposits and withdrawals of shares. They return the new holding.

@@ -1,7 +1,7 @@
 //! Trading from ledger accounts, which are opened by name. Since rules version 6.
 //!
 //! Such an account has no stored trading record: its first orders create its holdings, and risk limits are
-//! stored only if an operator sets them. It can trade only instruments that check funds. Followers of the log
+//! stored only if an operator sets them. It can trade only instruments that check funds, and contracts. Followers of the log
 //! track its balances from events, so every event about one of its orders includes them.
 
 use crate::accounts::{Account, Holding};
@@ -22,7 +22,7 @@ impl Exchange {
     #[inline(never)]
     pub(crate) fn opened_trader(&self, number: AccountId, market: &MatchingTerms) -> Option<Account> {
         let terms =
-            self.accounts.opened.terms(number).filter(|_| market.is_funded() && self.rules.has_assets())?;
+            self.accounts.opened.terms(number).filter(|_| market.moves_money() && self.rules.has_assets())?;
         let rights = self.accounts.opened_rights.get(&number).copied();
         let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
         // An account may not trade if its balance has bounds, because a fill cannot be rejected and could
@@ -125,15 +125,19 @@ impl Exchange {
         let market = self.instruments.existing(instrument).market;
         // In an instrument that does not check funds, the order's account id may be arbitrary, so attach no
         // balances.
-        if !market.is_funded() {
+        if !market.moves_money() {
             self.echoes.share(echo);
             return echo;
         }
+        self.echoes.with_value(echo, &self.balances(account, &market))
+    }
+
+    pub(crate) fn balances(&self, account: AccountId, market: &MatchingTerms) -> Balances {
         let balance = |currency| {
             let cash = self.accounts.cash(account, currency);
             [cash.available, cash.withheld]
         };
         let base = if market.has_base() { balance(market.base) } else { Default::default() };
-        self.echoes.with_value(echo, &Balances { quote: balance(market.currency), base })
+        Balances { quote: balance(market.currency), base }
     }
 }

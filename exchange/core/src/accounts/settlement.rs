@@ -138,7 +138,8 @@ impl Accounts {
         if more > free { Err(RejectReason::InsufficientShares) } else { Ok(()) }
     }
 
-    /// Adds a new order to its holding's open totals, which reserves a sell's shares, and reserves `money`.
+    /// Adds a new order to its holding's open totals, which reserves a sell's shares, and reserves `money`. An order in a
+    /// contract computes its own reservation.
     #[inline(always)]
     pub(crate) fn open_order(&mut self, market: &MatchingTerms, order: Exposure, qty: Qty, money: i128) {
         let row = &mut self.rows[order.holding.number() as usize];
@@ -157,6 +158,8 @@ impl Accounts {
                 if order.side == Side::Buy { market.currency } else { market.base },
                 money,
             );
+        } else if market.id.is_contract() {
+            self.change_contract_order(market, account, order, Qty(0), qty);
         }
     }
 
@@ -169,7 +172,7 @@ impl Accounts {
 
     /// Moves `more` from the available to the reserved balance. A negative amount releases funds.
     #[inline(always)]
-    fn reserve_funds(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
+    pub(crate) fn reserve_funds(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
         let cash = self.cash_mut(account, currency);
         cash.available.0 -= more;
         cash.withheld.0 += more;
@@ -208,6 +211,8 @@ impl Accounts {
             order.withheld(market, to).zip(order.withheld(market, from))
         {
             self.reserve_funds(account, currency, after - before);
+        } else if market.id.is_contract() {
+            self.change_contract_order(market, account, order, from, to);
         }
     }
 
@@ -219,7 +224,7 @@ impl Accounts {
     }
 
     /// Settles one side of a fill and returns its fee. `before` is the order's open quantity before the fill.
-    /// A complete fill also removes the order from the holding's count.
+    /// A complete fill also removes the order from the holding's count. In a contract, it moves no money.
     pub(crate) fn settle_fill(
         &mut self,
         market: &MatchingTerms,

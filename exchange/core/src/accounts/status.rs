@@ -2,10 +2,14 @@
 
 use crate::exchange::{CommandContext, Exchange};
 use wire::command::MassStatusRequest;
+use wire::contracts::{ContractHolding, ContractState};
 use wire::event::{MassStatusRejected, RejectReason};
 use wire::holdings::{CashHolding, FirstHolding, MAX_HOLDINGS, NextHolding, ShareHolding};
-use wire::{AccountId, AttachmentBuffer, AttachmentKind, Money, Qty};
+use wire::{AccountId, AttachmentBuffer, AttachmentKind, InstrumentId, Money, Qty};
 use zerocopy::IntoBytes;
+
+/// The length of a page for an account with contracts, whose positions take more than three times the space.
+const MAX_HOLDINGS_WITH_CONTRACTS: usize = 30;
 
 impl Exchange {
     #[cold]
@@ -32,6 +36,18 @@ impl Exchange {
         self.sessions.report_with(context.events, session, &body, attached.get());
     }
 
+    fn contract_holding(&self, account: AccountId, instrument: InstrumentId) -> Option<ContractHolding> {
+        let (position, _) = *self.accounts.contracts.positions.get(&(instrument, account))?;
+        let (contract, found) = (self.accounts.contracts.get(instrument)?, self.instruments.get(instrument)?);
+        let price = if contract.state >= ContractState::Settling { contract.final_price } else { found.last };
+        Some(ContractHolding {
+            instrument,
+            position,
+            price,
+            unrealized: position.unrealized(price, found.market.scale),
+        })
+    }
+
     /// Attaches one page of the account's holdings, starting at index `first`. Balances come before
     /// positions, and all-zero entries are omitted.
     fn attach_holdings(&self, account: AccountId, first: usize, to: &mut AttachmentBuffer) {
@@ -51,12 +67,17 @@ impl Exchange {
             })
         });
         let (cash, shares): (Vec<_>, Vec<_>) = (cash.collect(), shares.collect());
-        let end = first + MAX_HOLDINGS;
+        let has_contracts = shares.last().is_some_and(|last| last.instrument.is_contract());
+        let end = first + if has_contracts { MAX_HOLDINGS_WITH_CONTRACTS } else { MAX_HOLDINGS };
         let page = |before: usize, len: usize| {
             first.saturating_sub(before).min(len)..end.saturating_sub(before).min(len)
         };
         to.add_bytes(AttachmentKind::CashHoldings, cash[page(0, cash.len())].as_bytes());
-        to.add_bytes(AttachmentKind::ShareHoldings, shares[page(cash.len(), shares.len())].as_bytes());
+        let listed = &shares[page(cash.len(), shares.len())];
+        to.add_bytes(AttachmentKind::ShareHoldings, listed.as_bytes());
+        let positions: Vec<_> =
+            listed.iter().filter_map(|held| self.contract_holding(account, held.instrument)).collect();
+        to.add_bytes(AttachmentKind::ContractHoldings, positions.as_bytes());
         let next = Some(end).filter(|end| *end < cash.len() + shares.len());
         to.add(&NextHolding(next.and_then(|next| next.try_into().ok()).unwrap_or(0)));
     }

@@ -35,6 +35,9 @@ impl Exchange {
         let Some(kept) = self.trades.get_mut(trade) else {
             return reject_command(CommandKind::BustTrade, RejectReason::UnknownTrade, context);
         };
+        if kept.instrument.is_contract() {
+            return reject_command(CommandKind::BustTrade, RejectReason::UnsupportedOrder, context);
+        }
         let was = *kept;
         let Some((is, debts)) = self.settle_again(&was, None, CommandKind::BustTrade, context) else {
             return;
@@ -70,6 +73,9 @@ impl Exchange {
         let Some(kept) = self.trades.get_mut(trade) else {
             return reject_command(CommandKind::CorrectTrade, RejectReason::UnknownTrade, context);
         };
+        if kept.instrument.is_contract() {
+            return reject_command(CommandKind::CorrectTrade, RejectReason::UnsupportedOrder, context);
+        }
         let was = *kept;
         let market = self.instruments.existing(was.instrument).market;
         let priced = (Price(1)..=MAX_PRICE).contains(&price) && market.tick.divides(price);

@@ -78,7 +78,7 @@ impl Exchange {
 
     pub(crate) fn define_instrument(&mut self, command: &DefineInstrument, context: &mut CommandContext<'_>) {
         let mut terms = command.terms;
-        let is_taken = |number| self.instruments.get(InstrumentId(number)).is_some();
+        let is_taken = |number| u16::try_from(number).is_ok_and(|slot| self.instruments.is_slot_taken(slot));
         terms.instrument.0 = self.number_for(terms.instrument.0, is_taken, context);
         let Some((controls, market)) = self.try_define_instrument(terms, context) else {
             return reject_command(CommandKind::DefineInstrument, RejectReason::InstrumentRefused, context);
@@ -101,15 +101,24 @@ impl Exchange {
         terms: InstrumentTerms,
         context: &CommandContext<'_>,
     ) -> Option<(Option<PriceControls>, MarketTerms)> {
+        if terms.instrument.is_contract() || self.instruments.is_symbol_taken(terms.symbol, context.timestamp)
+        {
+            return None;
+        }
         let controls = attached_controls(context).ok()?;
         let mut market = self.changed_terms(&MarketTerms::of(&terms), context)?;
         market.base = context.attachments.value().map_or(CurrencyId(0), |BaseAsset(base)| base);
         let base_digits = base_digits(&terms, market.base, &self.accounts).filter(|_| !market.is_delisted)?;
-        let orders = &mut self.orders;
-        let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-        self.instruments.define(&terms, self.rules, &self.accounts, open)?;
+        self.add_instrument(&terms)?;
         self.instruments.set_market_terms(terms.instrument, &market, base_digits);
         Some((controls, market))
+    }
+
+    /// Adds an instrument with its ladders. Returns `None` if its terms are invalid, or its id or symbol is in use.
+    pub(crate) fn add_instrument(&mut self, terms: &InstrumentTerms) -> Option<()> {
+        let orders = &mut self.orders;
+        let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
+        self.instruments.define(terms, self.rules, &self.accounts, open).map(|_| ())
     }
 
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {
@@ -120,6 +129,9 @@ impl Exchange {
         let Some(controls) = attached_controls(context).ok().filter(|_| are_valid(&bands)) else {
             return reject_command(CommandKind::SetBands, RejectReason::OutOfRange, context);
         };
+        if id.is_contract() && controls.is_some_and(|controls| controls != PriceControls::default()) {
+            return reject_command(CommandKind::SetBands, RejectReason::UnsupportedOrder, context);
+        }
         if { bands.reference } != Price(0) {
             instrument.set_reference(bands.reference, self.trades.last, self.rules);
         }
@@ -262,6 +274,8 @@ impl Exchange {
             Err(RejectReason::UnknownAccount)
         } else if self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
+        } else if instrument.is_contract() {
+            Err(RejectReason::UnsupportedOrder)
         } else if qty == Qty(0) || self.instruments.existing(instrument).market.has_base() {
             Err(RejectReason::OutOfRange)
         } else {

@@ -156,6 +156,7 @@ impl Exchange {
         self.sessions.reset_time(now);
         self.disconnects.reset_time(now);
         self.reset_call_times(now);
+        self.reset_contract_times(now);
     }
 
     /// Ends the trading day. An exchange that never closes expires its day orders first, in slices if they are many.
@@ -204,6 +205,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.accounts.end_day();
+        self.remove_settled_contracts(context);
         if self.rules.frees_holdings() {
             self.free_unused_holdings();
         }
@@ -220,7 +222,7 @@ impl Exchange {
         }
     }
 
-    /// Makes the day's trades final. Fails unless every instrument is closed or halted.
+    /// Makes the day's trades final. Fails unless every instrument is closed, halted or a contract.
     fn end_day_after_close(
         &mut self,
         act: OperatorAction,
@@ -235,12 +237,14 @@ impl Exchange {
             }
         }
         let may_be_halted = self.rules.halts_outlast_the_calendar();
-        let is_halted = |found: &Instrument| may_be_halted && found.market.phase == Phase::Halted;
-        if self.instruments.iter().any(|found| found.market.phase != Phase::Closed && !is_halted(found)) {
+        let skips_close = |found: &Instrument| {
+            may_be_halted && found.market.phase == Phase::Halted || found.market.id.is_contract()
+        };
+        if self.instruments.iter().any(|found| found.market.phase != Phase::Closed && !skips_close(found)) {
             return Err(RejectReason::MarketNotClosed);
         }
         for id in self.instruments.numbers() {
-            if self.instruments.get(id).is_some_and(is_halted) {
+            if self.instruments.get(id).is_some_and(skips_close) {
                 self.cancel_after_close(id, context);
             }
         }

@@ -60,7 +60,7 @@ impl Exchange {
         let levels = ladders.flat_map(|ladder| self.orders.levels(ladder));
         let levels: Vec<_> = levels.collect();
         let count: usize = levels.iter().map(|level| level.orders() as usize).sum();
-        if count * QUEUE_COST < self.orders.len() {
+        if count == 0 || count * QUEUE_COST < self.orders.len() {
             let slots = levels.into_iter().flat_map(|level| self.orders.queue(level));
             select(slots.map(|slot| (slot, self.orders.record(slot))), wanted)
         } else {

@@ -60,6 +60,11 @@ impl Exchange {
         let Some(instrument) = self.instruments.get(id).filter(is_listed) else { return false };
         let (from, is_ending) = (instrument.market.phase, instrument.prices.call.is_some());
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
+        let is_halt =
+            matches!((from, phase), (Phase::Continuous, Phase::Halted) | (Phase::Halted, Phase::Continuous));
+        if id.is_contract() && (is_scheduled || !is_halt) {
+            return false;
+        }
         // If the closing auction is due to start while another auction call (such as a volatility
         // interruption) is still running, that call turns into the closing auction.
         let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;

@@ -26,6 +26,9 @@ impl Exchange {
             Some(terms) => self.changed_terms(&terms, context).ok_or(RejectReason::OutOfRange),
         };
         let mut terms = match changed {
+            Ok(terms) if terms.is_delisted && id.is_contract() => {
+                return reject_extra(ExtraCommandKind::SetMarket, RejectReason::UnsupportedOrder, context);
+            }
             Ok(terms) => terms,
             Err(reason) => return reject_extra(ExtraCommandKind::SetMarket, reason, context),
         };

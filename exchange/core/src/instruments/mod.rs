@@ -1,10 +1,12 @@
 //! The registry of instruments.
 
+pub(crate) mod contract_slots;
 pub(crate) mod market_changes;
 pub(crate) mod prices;
 
 use crate::accounts::Accounts;
 use crate::collections::registry::Registry;
+use crate::instruments::contract_slots::ContractSlots;
 use crate::instruments::prices::PriceState;
 use crate::limits::{MAX_FEE, MAX_FINER_DECIMALS, MAX_PRICE_DECIMALS};
 use book::{Direction, LadderId};
@@ -171,6 +173,11 @@ impl MatchingTerms {
     pub(crate) fn is_funded(&self) -> bool {
         self.checks == Checks::Funds
     }
+
+    /// Whether the instrument's fills move money: it checks funds, or is a contract.
+    pub(crate) fn moves_money(&self) -> bool {
+        self.is_funded() || self.id.is_contract()
+    }
 }
 
 impl Instrument {
@@ -240,6 +247,7 @@ pub(crate) struct Instruments {
     /// Additional terms, such as a tick table, fee tiers or a base asset. Only instruments that
     /// [`InstrumentTerms`] cannot fully describe have an entry.
     pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
+    pub(crate) contracts: ContractSlots,
 }
 
 impl Instruments {
@@ -248,6 +256,7 @@ impl Instruments {
             slots: Registry::new(limit, None),
             by_symbol: HashMap::with_capacity_and_hasher(limit as usize, FxBuildHasher),
             markets: BTreeMap::new(),
+            contracts: ContractSlots::default(),
         }
     }
 
@@ -256,13 +265,14 @@ impl Instruments {
         self.slots.raise(limit);
     }
 
-    /// One more than the highest instrument id in use.
+    /// How much of the limit on instruments is used: one more than the highest id that is not a contract's, or the number
+    /// of all instruments if that is more.
     pub(crate) fn used(&self) -> usize {
-        self.slots.used()
+        self.slots.used().max(self.by_symbol.len())
     }
 
     pub(crate) fn get(&self, id: InstrumentId) -> Option<&Instrument> {
-        self.slots.get(id.0 as usize)?.as_ref()
+        self.slots.get(id.0 as usize).map_or_else(|| self.contracts.get(id), Option::as_ref)
     }
 
     /// A cheaper `get` for the fast path. It finds only ids within the table's initial capacity.
@@ -278,7 +288,7 @@ impl Instruments {
     }
 
     pub(crate) fn get_mut(&mut self, id: InstrumentId) -> Option<&mut Instrument> {
-        self.slots.get_mut(id.0 as usize)?.as_mut()
+        self.slots.get_mut(id.0 as usize).map_or_else(|| self.contracts.get_mut(id), Option::as_mut)
     }
 
     /// Sets all existing instruments to whole-number quantities when rules version 3 is activated. Their
@@ -290,21 +300,25 @@ impl Instruments {
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Instrument> {
-        self.slots.iter_mut().filter_map(|(_, slot)| slot.as_mut())
+        self.slots
+            .iter_mut()
+            .filter_map(|(_, slot)| slot.as_mut())
+            .chain(self.contracts.instruments.values_mut())
     }
 
     /// All instrument ids up to the highest in use, in ascending order. Some may be undefined.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = InstrumentId> + use<> {
-        (0..).take(self.used()).map(InstrumentId)
+        let contracts: Vec<_> = self.contracts.instruments.keys().copied().collect();
+        (0..).take(self.slots.used()).map(InstrumentId).chain(contracts)
     }
 
     /// An instrument that is known to exist, such as that of an order.
     pub(crate) fn existing(&mut self, id: InstrumentId) -> &mut Instrument {
-        self.get_mut(id).expect("an order's instrument is never taken out of the registry")
+        self.get_mut(id).expect("an instrument is removed only after its orders")
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Instrument> + Clone {
-        self.slots.iter().flatten()
+        self.slots.iter().flatten().chain(self.contracts.instruments.values())
     }
 
     /// All terms of an instrument.
@@ -353,13 +367,20 @@ impl Instruments {
             && lead.share <= 100
             && accounts.is_known_or_none(lead.participant)
             && id != InstrumentId::ALL;
-        let slot = self.slots.get_mut(id.0 as usize)?;
-        if !valid || slot.is_some() || self.by_symbol.contains_key(&symbol) {
+        let is_in_range =
+            if id.is_contract() { rules.has_contracts() } else { self.slots.get(id.0 as usize).is_some() };
+        if !valid || !is_in_range || self.is_slot_taken(id.slot()) || self.by_symbol.contains_key(&symbol) {
             return None;
         }
         self.by_symbol.insert(symbol, id);
-        *slot = Some(Instrument::new(terms, scale, ladders(), rules));
-        self.slots.mark_used(id.0);
+        let instrument =
+            Instrument::new(terms, scale, self.contracts.free_ladders.pop().unwrap_or_else(ladders), rules);
+        if id.is_contract() {
+            self.contracts.insert(id, instrument);
+        } else {
+            self.slots[id.0 as usize] = Some(instrument);
+            self.slots.mark_used(id.0);
+        }
         self.get(id)
     }
 }

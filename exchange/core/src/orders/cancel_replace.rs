@@ -6,7 +6,8 @@
 //! quantity (for a waiting stop, at the same stop price). Otherwise the order is re-entered and may match.
 
 use crate::accounts::Accounts;
-use crate::accounts::settlement::{notional_value, required_funds};
+use crate::accounts::settlement::{Exposure, notional_value, required_funds};
+use crate::contracts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::age;
@@ -22,6 +23,7 @@ use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
 use wire::attachment::{NamedOrder, TooOld};
 use wire::command::{CancelOrder, Phase, ReplaceOrder, Side, Terms, TimeInForce};
+use wire::contracts::ReduceOnly;
 use wire::event::{CancelReason, CancelRejected, OrderStatus, RejectReason, Replaced, ResponseTo};
 use wire::extension::{Extended, GatewayRefusal};
 use wire::stops::StopLoss;
@@ -179,6 +181,8 @@ impl Exchange {
         let mut echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
         if !change.condition.is_none() {
             echo = self.echo_with(echo, change.condition);
+        } else if order.is_reduce_only() {
+            echo = self.echoes.replace_value(echo, &ReduceOnly(1));
         }
         self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
         let (addressee, subject) = (Addressee { session, echo }, self.orders.order(slot).subject());
@@ -451,9 +455,11 @@ impl Exchange {
         let stays =
             |time| matches!(time, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let (was, is) = (own.time_in_force, terms.time_in_force);
+        let asked = context.attachments.value().filter(|_| self.rules.has_contracts());
         // Quotes cannot be replaced; only a mass quote can change them.
         if order.id().is_quote()
             || terms.order_type != own.order_type
+            || asked.is_some_and(|ReduceOnly(flag)| (flag != 0) != order.is_reduce_only())
             || !(was == is || stays(was) && stays(is))
         {
             return Err(RejectReason::OrderMismatch);
@@ -461,6 +467,13 @@ impl Exchange {
         // The minimum quantity applies only when an order is first entered, so leave it out of the checks on
         // a replace.
         terms.min_qty = Qty(0);
+        let contract = match order.instrument() {
+            id if !id.is_contract() => None,
+            id if contracts::orders::supports(id, context.attachments) => {
+                Some(self.check_contract_terms(&terms)?)
+            }
+            _ => return Err(RejectReason::UnsupportedOrder),
+        };
         if !had.is_none() || !condition.is_none() {
             condition = self.replaced_condition(slot, condition, &mut terms)?;
         }
@@ -530,6 +543,9 @@ impl Exchange {
         {
             let taker = Taker { terms: &terms, limit, participant: order.participant, fees: order.fees, qty };
             self.value_market_order(instrument, &taker, false, context)
+        } else if let Some(contract) = contract {
+            let funded_at = if order.is_reduce_only() { order.funded_at } else { limit };
+            Valuation { funded_at, value: notional_value(market, contract.margin(side, limit), qty), cost: 0 }
         } else {
             let funded_at = condition.funding_price(side, limit);
             let value = if holding.is_some() { notional_value(market, funded_at, qty) } else { 0 };
@@ -545,7 +561,16 @@ impl Exchange {
                 self.check_risk_limits(market, number, account, holding, &request)?;
             }
         }
-        if market.is_funded() {
+        if contract.is_some() {
+            let held = self.accounts.contracts.reservation(market, order.exposure(), before);
+            self.check_contract_funds(
+                market,
+                number,
+                Exposure { limit: funded_at, ..order.exposure() },
+                &request,
+                held,
+            )?;
+        } else if market.is_funded() {
             match side {
                 Side::Buy => {
                     let held = required_funds(market, order.fees, order.funded_at, before);

@@ -35,7 +35,7 @@ pub(crate) struct Offered {
     /// The total value, in the currency's smallest unit.
     pub(crate) value: i128,
     /// The worst price reached; 0 if no level was reached.
-    last: Price,
+    pub(crate) last: Price,
 }
 
 /// The amounts used in an order's funds and risk checks.

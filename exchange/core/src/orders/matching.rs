@@ -103,7 +103,11 @@ impl Exchange {
     /// available balance instead.
     #[inline(always)]
     fn release_estimate(&mut self, order: &mut Order, market: &MatchingTerms) {
-        if order.is_unpriced() && order.side() == Side::Buy && self.rules.market_buys_pay_their_cost() {
+        if order.is_unpriced()
+            && order.side() == Side::Buy
+            && self.rules.market_buys_pay_their_cost()
+            && !market.id.is_contract()
+        {
             self.accounts.fund_at(order, Price(0), market);
         }
     }
@@ -394,22 +398,18 @@ impl Exchange {
         let side = MatchSide { contra: taker.id(), liquidity: Liquidity::Maker, rate };
         let (maker, stays) = self.fill_resting(slot, &matched, &side, market, context);
 
-        let before = taker.leaves();
         taker.fill(price, qty);
-        let rate = taker.fees.taker;
-        let fee = self.accounts.settle_fill(market, taker.exposure(), before, price, qty, rate);
-        let side = MatchSide { contra: maker.order, liquidity: Liquidity::Taker, rate };
-        let taken = self.party(taker, rate, fee, context);
+        let side = MatchSide { contra: maker.order, liquidity: Liquidity::Taker, rate: taker.fees.taker };
+        let taken = self.settle_side(taker, &matched, &side, market, context);
         self.echoes.share(taker.echo);
-        self.report_change(
-            context,
-            taker.addressee(),
-            taker.subject(),
-            &fill_report(taker, &matched, &side, fee),
-        );
         for (party, side) in [(&maker, taker.side().opposite()), (&taken, taker.side())] {
             if party.order.is_quote() {
                 self.count_quote_fill((party.session, market.id, side), qty, context.timestamp);
+            }
+        }
+        if market.id.is_contract() {
+            for account in [maker.account, taken.account] {
+                self.trim_reduce_only((market.id, account), context);
             }
         }
 
@@ -433,14 +433,9 @@ impl Exchange {
     ) -> (TradeParty, bool) {
         let left = self.orders.fill(slot, matched.qty);
         let mut order = self.orders.order(slot);
-        let before = order.leaves();
         order.fill(matched.price, matched.qty);
         self.orders.record_mut(slot).set_filled(&order.view);
-        let exposure = order.exposure();
-        let fee = self.accounts.settle_fill(market, exposure, before, matched.price, matched.qty, side.rate);
-        let party = self.party(&order, side.rate, fee, context);
-        let report = fill_report(&order, matched, side, fee);
-        self.report_change(context, order.addressee(), order.subject(), &report);
+        let party = self.settle_side(&order, matched, side, market, context);
         // The order's attachments are reference-counted, and the trade needs them in case of a bust. A
         // partial fill adds a reference; a complete fill hands over the order's own.
         if left > Qty(0) {
@@ -453,6 +448,36 @@ impl Exchange {
             self.orders.vacate(slot);
         }
         (party, left > Qty(0))
+    }
+
+    /// Settles and reports one side of a match. `order` is already filled.
+    #[inline(always)]
+    fn settle_side(
+        &mut self,
+        order: &Order,
+        matched: &Match,
+        side: &MatchSide,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) -> TradeParty {
+        let (before, mut addressee) = (Qty(order.leaves().0 + matched.qty.0), order.addressee());
+        let mut fee = self.accounts.settle_fill(
+            market,
+            order.exposure(),
+            before,
+            matched.price,
+            matched.qty,
+            side.rate,
+        );
+        if market.id.is_contract() {
+            (fee, addressee.echo) = self.fill_contract_order(order, matched, side.rate, market);
+        }
+        let party = self.party(order, side.rate, fee, context);
+        self.report_change(context, addressee, order.subject(), &fill_report(order, matched, side, fee));
+        if market.id.is_contract() {
+            self.echoes.release(addressee.echo);
+        }
+        party
     }
 
     /// Builds the order's side of a trade record. The order's fill report must be the next event, because the
@@ -505,9 +530,9 @@ impl Exchange {
         if let Some(oldest) = self.trades.next_to_drop().filter(|_| self.rules.busts_restore_prices()) {
             self.echoes.release(oldest.buyer.echo);
             self.echoes.release(oldest.seller.echo);
-            if !oldest.busted {
-                let settled = DatedPrice { price: oldest.price, trade: oldest.trade };
-                self.instruments.existing(oldest.instrument).prices.settled = settled;
+            // The trade may be of a contract that has since been removed.
+            if let Some(instrument) = self.instruments.get_mut(oldest.instrument).filter(|_| !oldest.busted) {
+                instrument.prices.settled = DatedPrice { price: oldest.price, trade: oldest.trade };
                 if !self.stop_index.is_empty() {
                     self.stop_index.settle(oldest.instrument, oldest.trade, oldest.price);
                 }

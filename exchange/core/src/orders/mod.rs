@@ -81,7 +81,7 @@ pub(crate) struct Order {
     /// The worst price at which the order may trade: its limit or its protection price.
     pub(crate) limit: Price,
     /// The price at which a buy reserves money. This is the limit price, except for [market
-    /// orders](crate::orders::market_orders).
+    /// orders](crate::orders::market_orders). In a contract, sells have such a price too.
     pub(crate) funded_at: Price,
     /// The fee rates in force when the order was accepted.
     pub(crate) fees: Fees,

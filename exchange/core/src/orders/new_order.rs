@@ -9,6 +9,7 @@
 
 use crate::accounts::settlement::{Exposure, notional_value, required_funds};
 use crate::accounts::{Account, Accounts, Holding, HoldingId};
+use crate::contracts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::ledger::FIRST_ACCOUNT;
@@ -200,6 +201,11 @@ impl Exchange {
             let reason = RejectReason::try_read_from_prefix(rejection);
             return Err(reason.map_or(RejectReason::UnsupportedOrder, |(reason, _)| reason));
         }
+        if self.rules.has_contracts()
+            && !contracts::orders::supports(order.terms.instrument, context.attachments)
+        {
+            return Err(RejectReason::UnsupportedOrder);
+        }
         let (mut terms, mut condition) = (order.terms, StopCondition::of(context.attachments));
         if let Some(Amount(amount)) = context.attachments.value() {
             terms.qty = self.quantity_for(order, amount, context)?;
@@ -283,6 +289,9 @@ impl Exchange {
         context: &CommandContext<'_>,
     ) -> Result<Admission, RejectReason> {
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
+        if terms.instrument.is_contract() {
+            return self.check_contract_order(instrument, session, number, terms, context);
+        }
         checks::check_against_instrument(instrument, terms, context.timestamp, || {
             self.check_further_terms(terms, None)
         })?;
@@ -374,7 +383,7 @@ impl Exchange {
     /// Checks that there is capacity for another order, its ClOrdIDs and its account's holding. Returns the
     /// holding if it already exists.
     #[inline(always)]
-    fn check_capacity(
+    pub(crate) fn check_capacity(
         &self,
         market: &MatchingTerms,
         account: AccountId,
@@ -426,7 +435,7 @@ impl Exchange {
 
     /// Whether the participant owns the account and may trade.
     #[inline(always)]
-    fn check_account(
+    pub(crate) fn check_account(
         &self,
         checks: Checks,
         account: Option<&Account>,

@@ -23,7 +23,7 @@ use wire::{AttachmentBuffer, ClOrdId, Nanos, OrderId, ParticipantId, Seq, Sessio
 const SLICES_PER_BOOK: u32 = 256;
 const SLICE_LENGTHS: [u32; 2] = [4, 2_048];
 /// If no gateway has asked for the next slice within this time, the next command runs it.
-const SLICE_TIMEOUT: Nanos = Nanos::from_millis(100);
+pub(crate) const SLICE_TIMEOUT: Nanos = Nanos::from_millis(100);
 
 /// The mass cancels that are not reported completely.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +123,7 @@ impl PendingCancels {
 }
 
 impl Exchange {
-    fn slice_len(&self) -> usize {
+    pub(crate) fn slice_len(&self) -> usize {
         let [shortest, longest] = SLICE_LENGTHS;
         (self.limits.most_open_orders() / SLICES_PER_BOOK).clamp(shortest, longest) as usize
     }

@@ -205,6 +205,9 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
+        if entry.name.instrument.is_contract() {
+            return Err(RejectReason::UnsupportedOrder);
+        }
         // Each quote consumes a ClOrdID slot, so run eviction per quote and not only per command.
         self.evict_cl_ord_ids();
         let QuoteSide { price, qty } = entry.side(side);

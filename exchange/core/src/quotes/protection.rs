@@ -191,7 +191,7 @@ impl Exchange {
         }
         let named = entries.iter().map(|entry| entry.name.instrument);
         if let Some(limit) = attached.value() {
-            let known = named.clone().filter(|id| instruments.get(*id).is_some());
+            let known = named.clone().filter(|id| !id.is_contract() && instruments.get(*id).is_some());
             known.for_each(|id| protections.set_limits(maker, id, limit));
         }
         if command.resets_protection {

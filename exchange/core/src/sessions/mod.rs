@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use wire::attachment::ConfirmedReport;
 use wire::batch::Step;
 use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
+use wire::contracts::PositionSettled;
 use wire::customers::SessionLogin;
 use wire::event::MoneyTransferred;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
@@ -535,6 +536,26 @@ impl Sessions {
         self.copy_last(events, session);
     }
 
+    /// Sends the settlement of a position to a session, which may be 0, and to the drop copies of that session, of the
+    /// account and of its `owner`.
+    pub(crate) fn report_settlement(
+        &mut self,
+        events: &mut EventSink,
+        session: SessionId,
+        owner: ParticipantId,
+        body: &PositionSettled,
+        attached: Attachments<'_>,
+    ) {
+        let report = self.get_mut(session).map_or(ReportSeq(0), |entry| {
+            entry.last_report = entry.last_report.next();
+            entry.last_report
+        });
+        let (to, metadata) = events.add(session, report);
+        wire::contracts::write_event(to, metadata, body);
+        events.attach(attached);
+        self.copy_last_of(events, session, body.account, owner);
+    }
+
     /// Reports a transfer in a compact event, which packs several transfers together. Appends to the last
     /// event if that is a compact event for the same session and client request, and otherwise starts a new
     /// one.
@@ -623,7 +644,17 @@ impl Sessions {
         let Some(original) = events.last() else { return };
         let data = Event::read_verified(events.bytes(original)).and_then(|event| event.data());
         let Some(account) = data.ok().and_then(|data| data.execution()) else { return };
-        let participant = self.participant(session);
+        self.copy_last_of(events, session, account, self.participant(session));
+    }
+
+    fn copy_last_of(
+        &mut self,
+        events: &mut EventSink,
+        session: SessionId,
+        account: AccountId,
+        participant: ParticipantId,
+    ) {
+        let Some(original) = events.last() else { return };
         let account = (account != AccountId(0)).then_some(DropCopySource::Account(account));
         let participant =
             (participant != ParticipantId(0)).then_some(DropCopySource::Participant(participant));

@@ -48,7 +48,7 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 ///   customer settings
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
 /// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, trailing stops, pending mass cancels
-/// - 14 (rules version 10): the limit on the age of orders, and where trailing stops began
+/// - 14 (rules version 10): the limit on the age of orders, where trailing stops began, and contracts
 pub const SNAPSHOT_VERSION: u32 = 14;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
@@ -137,6 +137,7 @@ records! {
 }
 
 // These modules must be declared after the `records!` macro, which they use.
+mod contracts;
 mod ledger;
 mod ledger_settings;
 mod markets;

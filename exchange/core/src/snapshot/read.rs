@@ -10,7 +10,6 @@ use super::{
 };
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingId, HoldingRow, Participant};
 use crate::exchange::{Exchange, Scratch};
-use crate::instruments::LADDER_DIRECTIONS;
 use crate::limits::Limits;
 use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, Evicted, FilledAmount};
 use crate::orders::echoes::EchoId;
@@ -134,6 +133,7 @@ impl Exchange {
         }
         if head.version >= 14 {
             exchange.read_rules_10(from)?;
+            exchange.read_contracts(from)?;
         }
         exchange.accounts.count_holdings();
         exchange.scratch = Scratch::default();
@@ -223,12 +223,12 @@ impl Exchange {
 
     fn restore_instruments(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "instruments", |InstrumentRecord { terms, last, reference, shares }| {
-            let orders = &mut self.orders;
-            let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-            self.instruments.define(&terms, self.rules, &self.accounts, open)?;
+            self.add_instrument(&terms)?;
             let found = self.instruments.get_mut(terms.instrument)?;
             (found.last, found.reference) = (last, reference);
-            self.accounts.shares[found.market.id.0 as usize] = shares;
+            if !found.market.id.is_contract() {
+                self.accounts.shares[found.market.id.0 as usize] = shares;
+            }
             Some(())
         })?;
         read_section(from, "holdings", |record: HoldingRecord| {

@@ -176,6 +176,7 @@ impl Exchange {
         }
         if version >= 14 {
             self.write_rules_10(to)?;
+            self.write_contracts(to)?;
         }
         Ok(())
     }

@@ -1,0 +1,210 @@
+//! What orders in contracts add to the usual checks and to matching.
+
+use crate::accounts::HoldingId;
+use crate::accounts::settlement::{Exposure, notional_value};
+use crate::contracts::positions::{PositionKey, REDUCE_ONLY, signed};
+use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::{Instrument, MatchingTerms};
+use crate::ledger::FIRST_ACCOUNT;
+use crate::orders::checks::{self, RiskRequest};
+use crate::orders::echoes::EchoId;
+use crate::orders::market_orders::Taker;
+use crate::orders::matching::Match;
+use crate::orders::new_order::Admission;
+use crate::orders::stop_conditions::StopCondition;
+use crate::orders::{LadderKind, Order};
+use book::Slot;
+use std::collections::BTreeMap;
+use wire::command::{OrderType, Terms, TimeInForce};
+use wire::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
+use wire::event::RejectReason;
+use wire::{
+    AccountId, AttachmentKind, Attachments, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, SessionId,
+};
+
+/// The reduce-only orders in the books, by position and age. Derived from the orders.
+pub(crate) type ReduceOnlyOrders = BTreeMap<(PositionKey, OrderId), Slot>;
+
+/// Whether an order in this instrument can have these attachments.
+pub(crate) fn supports(instrument: InstrumentId, attachments: Attachments<'_>) -> bool {
+    if instrument.is_contract() {
+        attachments.get(AttachmentKind::Amount).is_none() && StopCondition::of(attachments).is_none()
+    } else {
+        !ReduceOnly::is_in(attachments)
+    }
+}
+
+impl Order {
+    pub(crate) fn is_reduce_only(&self) -> bool {
+        self.instrument().is_contract() && self.funded_at == REDUCE_ONLY
+    }
+
+    pub(crate) fn position_key(&self) -> PositionKey {
+        (self.instrument(), self.view.account)
+    }
+}
+
+impl Exchange {
+    /// Checks that a contract supports these terms, and returns it. Fill-or-kill, minimum quantities and auctions count on
+    /// resting orders, but a fill can cancel reduce-only ones.
+    #[inline(never)]
+    pub(crate) fn check_contract_terms(&self, terms: &Terms) -> Result<Contract, RejectReason> {
+        use TimeInForce::{Day, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
+        let contract =
+            self.accounts.contracts.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
+        let is_supported = matches!(terms.order_type, OrderType::Limit | OrderType::Market)
+            && matches!(terms.time_in_force, Day | GoodTillCancel | GoodTillDate | ImmediateOrCancel)
+            && (terms.display, terms.min_qty) == (Qty(0), Qty(0));
+        if !is_supported {
+            Err(RejectReason::UnsupportedOrder)
+        } else if { terms.price } >= { contract.cap } {
+            Err(RejectReason::PriceTooLarge)
+        } else {
+            Ok(contract)
+        }
+    }
+
+    /// Does for an order in a contract what [`Exchange::check_terms`] does for others.
+    #[inline(never)]
+    pub(crate) fn check_contract_order(
+        &self,
+        instrument: &Instrument,
+        session: SessionId,
+        number: AccountId,
+        terms: &Terms,
+        context: &CommandContext<'_>,
+    ) -> Result<Admission, RejectReason> {
+        let contract = self.check_contract_terms(terms)?;
+        checks::check_against_instrument(instrument, terms, context.timestamp, || {
+            self.check_further_terms(terms, None)
+        })?;
+        let (market, participant, side, qty) =
+            (instrument.market, self.sessions.participant(session), terms.side, terms.qty);
+        let rests = !(checks::is_immediate(terms) || checks::is_unpriced(terms));
+        if rests {
+            self.check_share(session, participant)?;
+        }
+        let found = self.check_capacity(&market, number, participant, rests)?;
+        let account = self.accounts.account(number).copied().or_else(|| self.opened_trader(number, &market));
+        self.check_account(market.checks, account.as_ref(), participant)?;
+        let account = account.ok_or(RejectReason::UnknownAccount)?;
+
+        let (fees, worst) = (self.fees_for(&market, participant), checks::worst_price(instrument, terms));
+        let price = if checks::is_unpriced(terms) {
+            let taker = Taker { terms, limit: worst, participant, fees, qty };
+            Some(self.offered(&taker, None, &market, context).last).filter(|last| *last != Price(0))
+        } else {
+            Some(worst)
+        };
+        let value = price.map_or(0, |price| notional_value(&market, contract.margin(side, price), qty));
+        let request = RiskRequest { side, qty, value, open: qty, before: None };
+        self.check_permission(&market, number, &account, found, &request)?;
+        self.check_risk_limits(&market, number, &account, found, &request)?;
+
+        let funded_at =
+            if ReduceOnly::is_in(context.attachments) { REDUCE_ONLY } else { price.unwrap_or(contract.cap) };
+        let (holding, limit) = (found.unwrap_or(HoldingId::NONE), price.unwrap_or(worst));
+        self.check_contract_funds(
+            &market,
+            number,
+            Exposure { holding, side, limit: funded_at, fees },
+            &request,
+            0,
+        )?;
+        if number >= FIRST_ACCOUNT {
+            self.check_balance_places(number, &market)?;
+        }
+        if self.would_match(terms, limit, &market) {
+            return Err(RejectReason::WouldTake);
+        }
+        Ok(Admission {
+            market,
+            limit,
+            funded_at,
+            ladder: LadderKind::Book,
+            participant,
+            holding,
+            fees,
+            money: 0,
+        })
+    }
+
+    /// Checks that the position stays in range, and that the account's money covers the order, or its position does if the
+    /// order is reduce-only. `held` is what the order has reserved so far.
+    #[inline(never)]
+    pub(crate) fn check_contract_funds(
+        &self,
+        market: &MatchingTerms,
+        account: AccountId,
+        order: Exposure,
+        request: &RiskRequest,
+        held: i128,
+    ) -> Result<(), RejectReason> {
+        let holding = self.accounts.checked_holding(
+            market,
+            account,
+            Some(order.holding).filter(|id| *id != HoldingId::NONE),
+        );
+        let largest = wire::command::RiskLimits { position: MAX_POSITION, ..Default::default() };
+        checks::check_risk_limits(&largest, &holding, request)?;
+        let contracts = &self.accounts.contracts;
+        if order.limit != REDUCE_ONLY {
+            let more = contracts.reservation(market, order, request.open) - held;
+            return self.accounts.check_money(market.currency, account, more);
+        }
+        let more = signed(order.side, request.open) - signed(order.side, request.before.unwrap_or_default());
+        let opposes = signed(order.side, Qty(1)) == -holding.position.signum();
+        if opposes && contracts.covers_reducing((market.id, account), more) {
+            Ok(())
+        } else {
+            Err(RejectReason::InsufficientShares)
+        }
+    }
+
+    /// Moves the money of one side of a trade. `order` is already filled. Returns the fee, and the attachments for the
+    /// report, which the caller must release.
+    #[inline(never)]
+    pub(crate) fn fill_contract_order(
+        &mut self,
+        order: &Order,
+        matched: &Match,
+        rate: i32,
+        market: &MatchingTerms,
+    ) -> (Money, EchoId) {
+        let (account, left) = (order.view.account, order.leaves());
+        self.accounts.change_contract_order(
+            market,
+            account,
+            order.exposure(),
+            Qty(left.0 + matched.qty.0),
+            left,
+        );
+        let fill = (order.side(), matched.price, matched.qty);
+        let (fee, change) = self.accounts.fill_position(market, (account, order.session), fill, rate);
+        (fee, self.echoes.with_value(order.echo, &change))
+    }
+
+    /// Cancels an account's newest reduce-only orders until its position covers the rest. An order's own fill never
+    /// causes this, so neither order of the trade is among them.
+    #[inline(never)]
+    pub(crate) fn trim_reduce_only(&mut self, key: PositionKey, context: &mut CommandContext<'_>) {
+        while !self.accounts.contracts.covers_reducing(key, 0)
+            && let Some((_, &slot)) =
+                self.reduce_only.range((key, OrderId(0))..=(key, OrderId(u64::MAX))).next_back()
+        {
+            if !self.pending_cancels.has(slot) {
+                self.attach_to_order(slot, &PositionShrank(1));
+            }
+            self.cancel_resting(slot, PositionShrank::REASON, ClOrdId::default(), context);
+        }
+    }
+
+    /// Must be called before an order leaves the order store.
+    #[inline(never)]
+    pub(crate) fn unindex_reduce_only(&mut self, slot: Slot) {
+        let order = self.orders.record(slot);
+        if order.instrument().is_contract() {
+            self.reduce_only.remove(&((order.instrument(), order.account), order.id()));
+        }
+    }
+}

@@ -56,6 +56,28 @@ macro_rules! body {
 }
 
 #[test]
+fn an_unknown_event_is_skipped_only_if_its_kind_says_that_this_is_safe() {
+    let mut views = Views::new(&LIMITS);
+    let events = views.events_of(&sell("a", 50, 100));
+    let of_kind = |kind: u8| {
+        let mut bytes = events[0].clone();
+        bytes[std::mem::offset_of!(event::EventHeader, kind)] = kind;
+        wire::prelude::seal(&mut bytes);
+        bytes
+    };
+    let kind = event::FIRST_SKIPPABLE_KIND - 1;
+    let fault = Fault::Body(wire::FrameError::UnknownKind { kind });
+    views.expect_fault(&of_kind(kind), fault);
+    assert!(fault.to_string().contains("upgrade this program"), "{fault}");
+
+    let (skippable, number) = (of_kind(event::FIRST_SKIPPABLE_KIND), Outbound(views.applied + 1));
+    let skippable = Event::read(&skippable).expect("whole");
+    assert_eq!(views.orders.apply(&skippable), Ok(Outcome::Nothing));
+    assert_eq!(views.books.apply(&skippable), Ok(orders::Touched::Nothing));
+    assert_eq!((views.orders.last(), views.books.last(), views.orders.open_count()), (number, number, 0));
+}
+
+#[test]
 fn a_missing_or_repeated_event_is_a_gap() {
     let mut views = Views::new(&LIMITS);
     let events = views.events_of(&sell("a", 50, 100));

@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       long:
-        description: Whether to add the long random runs and the repetitions
+        description: Whether to add the long random runs, the repetitions and the check of the released crates
         type: boolean
         default: false
 
@@ -39,6 +39,19 @@ jobs:
       - run: .ci/run
       - run: LOCKSTEP_TEST_NO_SKIPS=1 scripts/test long
         if: inputs.long
+
+  released-crates:
+    if: inputs.long
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: cargo install --locked cargo-semver-checks
+      - run: scripts/semver
 
   oldest-rust:
     runs-on: ubuntu-24.04

@@ -14,7 +14,7 @@ const EVENT_ALIGNMENT: usize = 8;
 /// event after it. Returns the number of the last event covered.
 ///
 /// # Errors
-/// The logger does not respond.
+/// The logger does not respond, or has an event that is unknown to this release and not safe to skip.
 pub fn read_definitions(
     logger: Peer,
     handle: &mut dyn FnMut(&EventData<'_>, Attachments<'_>),
@@ -53,8 +53,7 @@ fn read_events(
     while !bytes.is_empty() {
         let length = usize::from(prelude::peek(bytes).context("a logger sent an invalid event")?.length);
         let event = Event::read(bytes.get(..length).context("a logger sent a truncated event")?)?;
-        // Skip events that cannot be decoded, since a newer release may have written them.
-        if let Ok(data) = event.data() {
+        if let Some(data) = event.base_data()? {
             handle(&data, event.attachments());
         }
         last = Some(event.header().outbound);

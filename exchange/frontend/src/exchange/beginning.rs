@@ -49,7 +49,9 @@ impl RestoredState {
             let bytes = bytes.context("the definitions end within an event")?;
             rest = &rest[bytes.len()..];
             let event = Event::read(bytes)?;
-            state.apply(&event.data()?, event.attachments());
+            if let Some(data) = event.base_data()? {
+                state.apply(&data, event.attachments());
+            }
         }
         Ok(state)
     }
@@ -71,7 +73,7 @@ pub(crate) fn apply_definition(
     match data {
         EventData::RulesActivated(activated) => instruments.rules = activated.rules,
         EventData::InstrumentDefined(defined) => {
-            instruments.define(defined);
+            instruments.define(defined, attached);
             instruments.change_terms(defined.terms.instrument, defined.terms.bands, attached);
         }
         EventData::BandsChanged(changed) => {

@@ -2,5 +2,6 @@
 
 pub(crate) mod beginning;
 pub(crate) mod confirmation;
+pub(crate) mod contracts;
 pub(crate) mod reference_data;
 pub(crate) mod used_ids;

@@ -1,11 +1,13 @@
 //! Reference data that the gateway has learned from events: instruments and currencies, and the accounts that
 //! sessions trade for.
 
+use super::contracts::{ListedContract, RemovedContracts};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use wire::CompId;
 use wire::auction::PriceControls;
+use wire::contracts::{ContractChanged, ContractState};
 use wire::customers::SessionLogin;
 use wire::event::{AccountDefined, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned};
 use wire::keys::TokenHash;
@@ -30,6 +32,14 @@ pub(crate) struct Decimals {
     pub(crate) qty: u8,
 }
 
+/// What a FIX report needs to name an instrument and to write its figures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Notation {
+    pub(crate) symbol: Symbol,
+    pub(crate) decimals: Decimals,
+    pub(crate) currency: Option<Currency>,
+}
+
 /// The instrument data needed to encode and decode messages. Validating orders against the terms is left to
 /// the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +59,10 @@ pub(crate) struct Instrument {
 }
 
 impl Instrument {
+    fn notation(&self) -> Notation {
+        Notation { symbol: self.symbol, decimals: self.decimals, currency: self.currency }
+    }
+
     /// Returns the instrument's settlement currency if it differs from `named`, the currency given in an
     /// order or quote.
     pub(crate) fn other_settlement_currency(&self, named: &[u8]) -> Option<CurrencyCode> {
@@ -67,6 +81,9 @@ impl Instrument {
 pub(crate) struct Instruments {
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
     by_id: BTreeMap<InstrumentId, Instrument>,
+    /// The instruments in `by_id` that are contracts.
+    contracts: BTreeMap<InstrumentId, ListedContract>,
+    removed: RemovedContracts,
     /// All currencies. The log defines a currency before any instrument that uses it, so `define` finds it
     /// here.
     currencies: BTreeMap<CurrencyId, Currency>,
@@ -77,7 +94,7 @@ pub(crate) struct Instruments {
 }
 
 impl Instruments {
-    pub(crate) fn define(&mut self, defined: &InstrumentDefined) {
+    pub(crate) fn define(&mut self, defined: &InstrumentDefined, attached: Attachments<'_>) {
         let terms = defined.terms;
         let instrument = Instrument {
             id: terms.instrument,
@@ -93,6 +110,25 @@ impl Instruments {
         };
         self.by_symbol.insert(instrument.symbol, instrument.id);
         self.by_id.insert(instrument.id, instrument);
+        self.contracts.extend(ListedContract::attached(attached).map(|listed| (instrument.id, listed)));
+    }
+
+    /// Updates a contract's expiry and state, or evicts it once the engine has removed it.
+    pub(crate) fn change_contract(&mut self, changed: &ContractChanged) {
+        let ContractChanged { instrument: id, contract, .. } = *changed;
+        if contract.state != ContractState::Removed {
+            self.contracts.entry(id).and_modify(|listed| listed.contract = contract);
+        } else if let Some(instrument) = self.by_id.remove(&id) {
+            self.by_symbol.remove(&instrument.symbol);
+            self.contracts.remove(&id);
+            self.removed.add(id, instrument.notation());
+        }
+    }
+
+    /// The notation of an instrument that exists, or of a contract that was recently removed.
+    #[inline]
+    pub(crate) fn notation(&self, id: InstrumentId) -> Option<Notation> {
+        self.get(id).map(Instrument::notation).or_else(|| self.removed.get(id))
     }
 
     pub(crate) fn define_currency(&mut self, defined: &CurrencyDefined) {

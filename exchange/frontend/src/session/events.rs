@@ -17,6 +17,7 @@ use node::configuration::Definitions;
 use rustc_hash::FxBuildHasher;
 use wire::auction::Call;
 use wire::command::OperatorAction;
+use wire::contracts::{ContractEvent, ContractState};
 use wire::event::compact;
 use wire::{
     Event, EventData, EventKind, FrameError, InstrumentId, Nanos, NodeId, Outbound, ReportSeq, Rules, Seq,
@@ -185,7 +186,13 @@ impl ClientSessions {
         event: &Event<'_>,
         index: Option<usize>,
     ) -> Result<(), FrameError> {
-        let (header, data) = (*event.header(), event.data()?);
+        if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
+            self.exchange.instruments.change_contract(changed);
+            if changed.contract.state == ContractState::Removed {
+                self.subscriptions.remove_instrument(changed.instrument);
+            }
+        }
+        let (header, Some(data)) = (*event.header(), event.base_data()?) else { return Ok(()) };
         apply_definition(
             &data,
             event.attachments(),

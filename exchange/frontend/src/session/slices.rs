@@ -1,7 +1,9 @@
-//! Asks the engine for the next slice of a large mass cancel, once this gateway has handled the previous one.
+//! Asks the engine for the next slice of a large mass cancel or of a contract's settlement, once this gateway has
+//! handled the previous one.
 
 use crate::session::{ClientSessions, Out};
 use frontend::Pressure;
+use wire::contracts::ContractEventKind;
 use wire::extra::NextSlice;
 use wire::{AttachmentKind, Event, EventKind, Nanos};
 
@@ -13,7 +15,8 @@ impl ClientSessions {
     /// Schedules the request if `event` ends a slice.
     #[inline]
     pub(super) fn note_slice(&mut self, now: Nanos, event: &Event<'_>) {
-        if event.header().kind == EventKind::Cancelled as u8
+        let kind = event.header().kind;
+        if (kind == EventKind::Cancelled as u8 || kind == ContractEventKind::ContractChanged as u8)
             && event.attachments().get(AttachmentKind::EndOfSlice).is_some()
         {
             self.work.next_slice = Some((now.saturating_add(PAUSE), NextSlice { after: event.cause().seq }));

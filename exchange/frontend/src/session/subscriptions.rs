@@ -48,6 +48,11 @@ impl PhaseSubscriptions {
         self.by_client.remove(&client);
     }
 
+    /// Ends the subscriptions to an instrument that no longer exists.
+    pub(crate) fn remove_instrument(&mut self, instrument: InstrumentId) {
+        self.by_client.values_mut().for_each(|subscriptions| _ = subscriptions.remove(&instrument));
+    }
+
     /// Returns the clients subscribed to `instrument`, each with its request id. A subscription to that
     /// specific instrument takes precedence over one to all instruments.
     pub(crate) fn subscribers(&self, instrument: InstrumentId) -> Vec<(usize, ClOrdId)> {

@@ -26,7 +26,7 @@ pub(crate) fn report(
         ledger::report_transfers(connection, now, event.header(), transfers);
         return Ok(());
     }
-    let data = event.data()?;
+    let Some(data) = event.base_data()? else { return Ok(()) };
     if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
         orders::report(connection, now, event, &data);
     }

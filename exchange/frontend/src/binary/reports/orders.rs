@@ -9,6 +9,7 @@ use sbe::accounts::{AccountReport, Balance, Position};
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
 use sbe::quotes::{ProtectionNotice, QuoteReport, RejectedQuote};
 use wire::attachment::TooOld;
+use wire::contracts::rejection_text;
 use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
 use wire::holdings::{CashHolding, NextHolding, ShareHolding};
 use wire::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
@@ -294,7 +295,16 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
         Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
         _ if event.attachments().value::<TooOld>().is_some() => report.text = TooOld::TEXT.as_bytes().into(),
-        _ => {}
+        _ => {
+            let instrument = match data {
+                EventData::Rejected(body) => body.order.terms.instrument,
+                EventData::CancelRejected(body) => body.instrument,
+                _ => return Some(report),
+            };
+            if let Some(text) = rejection_text(instrument, reason, event.attachments()) {
+                report.text = text.into();
+            }
+        }
     }
     Some(report)
 }

@@ -5,6 +5,7 @@ use crate::exchange::reference_data::Decimals;
 use fix::{Fields, tags};
 use wire::attributes::{OrderAttributes, ValueType};
 use wire::command::Terms;
+use wire::contracts::ReduceOnly;
 use wire::stops::{StopLoss, Trail, TrailedStop};
 use wire::{Attachments, Price};
 
@@ -47,6 +48,7 @@ pub(super) fn write(
                     if ticks == 0 { (basis_points, "basis points") } else { (ticks, "ticks") };
                 f.text(tags::TEXT, format_args!("trailing stop at a distance of {distance} {unit}"));
             }
+            (None, None) if ReduceOnly::is_in(attached) => f.str(tags::TEXT, "reduce-only"),
             (None, None) => {}
         }
     }

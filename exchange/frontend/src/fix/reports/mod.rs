@@ -24,6 +24,7 @@ use rustc_hash::FxBuildHasher;
 use wire::attachment::TooOld;
 use wire::attachment::{Amount, ShortSale};
 use wire::command::{OperatorAction, OrderType, PostOnly, Side, Terms};
+use wire::contracts::{PositionShrank, rejection_text};
 use wire::event::{
     CancelReason, CancelRejected, Cancelled, EventData, EventHeader, Filled, MassCancelRejected,
     MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Replaced, TradeSide,
@@ -67,7 +68,8 @@ pub(crate) fn report<O: Outbox>(
     context: ReportContext<'_>,
 ) -> Result<bool, FrameError> {
     let (extension, attached) = (event.extension(), event.attachments());
-    let Some(data) = event.data()?.normalized().filter(|_| !is_unreported(event)) else { return Ok(false) };
+    let Some(data) = event.base_data()? else { return Ok(false) };
+    let Some(data) = data.normalized().filter(|_| !is_unreported(event)) else { return Ok(false) };
     let report = Report { header: event.header(), extension, attached, context, dialect: Dialect::of(fix) };
     Ok(report.send(fix, now, &data))
 }
@@ -359,21 +361,21 @@ impl Report<'_> {
     }
 
     fn decimals(&self, instrument: InstrumentId) -> Decimals {
-        self.context.instruments.get(instrument).map(|instrument| instrument.decimals).unwrap_or_default()
+        self.context.instruments.notation(instrument).map(|notation| notation.decimals).unwrap_or_default()
     }
 
     /// Writes a fill's fee as Commission (12), in the instrument's currency. Writes nothing if this exchange
     /// does not settle the instrument's trades.
     fn fee(&self, f: &mut Fields<'_>, instrument: InstrumentId, fee: Money) {
-        let instrument = self.context.instruments.get(instrument);
-        if let Some(currency) = instrument.and_then(|instrument| instrument.currency) {
+        let notation = self.context.instruments.notation(instrument);
+        if let Some(currency) = notation.and_then(|notation| notation.currency) {
             f.decimal(tags::COMMISSION, fee.0, currency.decimals);
             f.char(tags::COMM_TYPE, COMMISSION_IS_AMOUNT);
         }
     }
 
     fn symbol(&self, f: &mut Fields<'_>, instrument: InstrumentId) {
-        match self.context.instruments.get(instrument) {
+        match self.context.instruments.notation(instrument) {
             Some(known) => f.bytes(tags::SYMBOL, known.symbol.as_bytes()),
             None if instrument == InstrumentId::ALL => f.str(tags::SYMBOL, NO_SYMBOL),
             None => f.text(tags::SYMBOL, format_args!("{instrument}")),
@@ -395,10 +397,12 @@ impl Report<'_> {
                 Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
                     &by_gateway.text
                 }
-                _ if self.attached.get(AttachmentKind::Amount).is_some() => {
+                _ if self.attached.get(AttachmentKind::Amount).is_some()
+                    && !{ terms.instrument }.is_contract() =>
+                {
                     codes::amount_reject_text(rejected.reason)
                 }
-                _ => codes::reject_text(rejected.reason),
+                _ => self.reject_text(terms.instrument, rejected.reason),
             };
             match rejected.original {
                 OrderId(0) => f.str(tags::TEXT, text),
@@ -480,10 +484,13 @@ impl Report<'_> {
         let (terms, instruments) = (cancelled.order.terms, self.context.instruments);
         let pays = || {
             instruments.rules.market_buys_pay_their_cost()
+                && !{ terms.instrument }.is_contract()
                 && instruments.get(terms.instrument).is_some_and(|instrument| instrument.currency.is_some())
         };
         if let Some(PullCause { reason, .. }) = self.attached.value() {
             if reason == PullReason::Halt { "the instrument is halted" } else { "market-maker protection" }
+        } else if self.attached.value::<PositionShrank>().is_some() {
+            PositionShrank::TEXT
         } else if self.attached.get(AttachmentKind::Continued).is_some() {
             "the stop-loss has triggered: a new order, whose ClOrdID is ~s and this OrderID, takes the rest to the auction"
         } else if cancelled.reason == CancelReason::NoLiquidity && terms.side == Side::Buy && pays() {
@@ -564,8 +571,13 @@ impl Report<'_> {
         match self.extension {
             Some(EventExtension::Text(text)) => f.bytes(tags::TEXT, text.as_bytes()),
             _ if self.is_too_old() => f.str(tags::TEXT, TooOld::TEXT),
-            _ => f.str(tags::TEXT, codes::reject_text(rejected.reason)),
+            _ => f.str(tags::TEXT, self.reject_text(rejected.instrument, rejected.reason)),
         }
+    }
+
+    /// Text (58) of a rejected order, cancel or replace.
+    fn reject_text(&self, instrument: InstrumentId, reason: RejectReason) -> &'static str {
+        rejection_text(instrument, reason, self.attached).unwrap_or(codes::reject_text(reason))
     }
 
     fn mass_cancelled(&self, f: &mut Fields<'_>, done: &MassCancelled) {

@@ -47,8 +47,10 @@ impl TestSession {
         instruments.define_currency(&CurrencyDefined { currency: CurrencyId(1), decimals, reserved, code });
         let symbol = Symbol::new(b"FND").unwrap();
         let plain = InstrumentTerms::plain(FUND, symbol, 2, Price(1), Qty(1));
-        instruments
-            .define(&InstrumentDefined { terms: InstrumentTerms { currency: CurrencyId(1), ..plain } });
+        instruments.define(
+            &InstrumentDefined { terms: InstrumentTerms { currency: CurrencyId(1), ..plain } },
+            wire::Attachments::NONE,
+        );
         let outbox = || MemoryOutbox::new(1 << 12, 10);
         let config = |config| Config { version, ..config };
         let mut client = Session::new(config(Config::initiator("C", "X")), outbox());

@@ -86,6 +86,14 @@ pub(super) fn read(
     if purpose == Purpose::New && named.trail().is_some() && message.get(tags::STOP_PX).is_some() {
         return unsupported("a trailing stop has no StopPx(99) of its own: leave it out".to_owned());
     }
+    // Some venues use ExecInst E for reduce-only. Ignoring it, as for other instruments, could open a position that the
+    // client believes impossible.
+    if instrument.id.is_contract()
+        && message.get(tags::EXEC_INST).is_some_and(|values| values.contains(&b'E'))
+        && named.get(attributes::REDUCE_ONLY) != Some(1)
+    {
+        return unsupported("ExecInst(18)=E is not reduce-only: send ReduceOnly(5058)=Y".to_owned());
+    }
     named.attach(attached);
     Ok(Ok(named))
 }

@@ -185,7 +185,7 @@ impl FixSession {
         context: ReportContext<'_>,
     ) -> Result<(), FrameError> {
         if is_for_fix(event)
-            && !self.poss_dup.handle_event(&event.data()?)
+            && !event.base_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
             && self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?
         {
             let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };

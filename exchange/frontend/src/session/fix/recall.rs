@@ -74,7 +74,7 @@ impl Encoder<'_> {
     /// Encodes the report for `event`, and returns whether there is one.
     fn encode(&mut self, event: &Event<'_>) -> Result<bool, FrameError> {
         Ok(is_for_fix(event)
-            && !is_never_reported(&event.data()?)
+            && !event.base_data()?.is_some_and(|data| is_never_reported(&data))
             && reports::report(&mut self.session, event.header().timestamp, event, self.context)?)
     }
 }
@@ -108,7 +108,8 @@ impl MessageRecall {
     fn collect_answers(&mut self, events: &[Event<'_>]) -> Result<(), FrameError> {
         let unassigned = self.unassigned();
         for event in events.iter().rev().filter(|event| is_for_fix(event)) {
-            match event.data()? {
+            let Some(data) = event.base_data()? else { continue };
+            match data {
                 EventData::SessionNumbers(numbers) => {
                     self.has_all_rejections |= numbers.next_client_seq == 1;
                     // The sequence numbers were reset here, so the search need not go further back than

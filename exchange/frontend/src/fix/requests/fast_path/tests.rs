@@ -62,7 +62,7 @@ impl Gateway {
         let mut instruments = Instruments::default();
         let terms =
             InstrumentTerms::plain(InstrumentId(2), Symbol::new(b"FND").unwrap(), 2, Price(1), Qty(1));
-        instruments.define(&InstrumentDefined { terms });
+        instruments.define(&InstrumentDefined { terms }, wire::Attachments::NONE);
         instruments.rules = rules;
         let mut fix =
             Session::new(Config { version, ..Config::acceptor("X", "C") }, MemoryOutbox::new(1 << 16, 99));

@@ -1,0 +1,50 @@
+//! What a gateway knows about contracts, beyond the terms that every instrument has.
+
+use super::reference_data::Notation;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+use std::collections::VecDeque;
+use wire::contracts::{self, Contract};
+use wire::{Attachments, InstrumentId};
+
+/// How many removed contracts a gateway remembers. They take about 6 MB.
+const MAX_REMOVED: usize = 1 << 16;
+
+/// A contract that exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ListedContract {
+    pub(crate) contract: Contract,
+    pub(crate) description: Box<str>,
+}
+
+impl ListedContract {
+    /// Reads the attachments of an `InstrumentDefined`. Returns `None` if the instrument is not a contract.
+    pub(super) fn attached(attached: Attachments<'_>) -> Option<Self> {
+        Some(Self { contract: attached.value()?, description: contracts::description(attached).into() })
+    }
+}
+
+/// The notation of the most recently removed contracts. A FIX client that was away when a contract was removed
+/// still has reports about it to receive, and their events carry neither the symbol nor the decimals.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct RemovedContracts {
+    by_id: HashMap<InstrumentId, Notation, FxBuildHasher>,
+    oldest_first: VecDeque<InstrumentId>,
+}
+
+impl RemovedContracts {
+    pub(super) fn add(&mut self, id: InstrumentId, notation: Notation) {
+        if self.oldest_first.len() == MAX_REMOVED
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.by_id.remove(&oldest);
+        }
+        self.oldest_first.push_back(id);
+        self.by_id.insert(id, notation);
+    }
+
+    #[cold]
+    pub(super) fn get(&self, id: InstrumentId) -> Option<Notation> {
+        self.by_id.get(&id).copied()
+    }
+}

@@ -83,6 +83,14 @@ impl CandleStore {
         self.keep_and(closed, |_, _, _| {})
     }
 
+    /// Evicts the write positions of a removed contract, and its candles that fill no batch. Its files stay until
+    /// retention empties them, but [`Self::read`] no longer finds them.
+    pub fn evict(&mut self, instrument: InstrumentId) {
+        for resolution in Resolution::ALL {
+            self.files.remove(&(instrument, resolution));
+        }
+    }
+
     /// The name of the file of an instrument and resolution.
     #[must_use]
     pub fn file_name(instrument: InstrumentId, resolution: Resolution) -> String {

@@ -197,6 +197,14 @@ impl Candles {
         }
     }
 
+    /// Evicts all candles of an instrument that will never trade again, and passes them to `closed`, oldest first.
+    pub(crate) fn close_all(&mut self, instrument: InstrumentId, closed: &mut dyn FnMut(ClosedCandle)) {
+        let rings = self.rings.remove(&instrument).into_iter().flatten();
+        for (resolution, ring) in Resolution::ALL.into_iter().zip(rings) {
+            ring.into_iter().for_each(|candle| closed(ClosedCandle { instrument, resolution, candle }));
+        }
+    }
+
     /// The candles of an instrument in memory, oldest first. The last one still changes.
     pub fn of(
         &self,

@@ -22,7 +22,7 @@ mod trades;
 pub use candle_store::CandleStore;
 pub use candles::{Candle, Candles, ClosedCandle, Resolution};
 pub use derived_file::DerivedFile;
-pub use market::{Change, Depth, Limits, Market};
+pub use market::{Change, Depth, Limits, Market, removed_contract};
 pub use trades::{RecentTrades, Trade, TradeStatus};
 
 /// The former name of [`CandleStore`].

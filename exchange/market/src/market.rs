@@ -4,6 +4,7 @@ use crate::candles::{Candles, ClosedCandle};
 use crate::trades::{RecentTrades, Trade, TradeStatus};
 use follower::View;
 use orders::{Books, Inconsistent, LevelView, Touched};
+use wire::contracts::{ContractEvent, ContractState};
 use wire::event::TradeSide;
 use wire::terms::Side;
 use wire::{Event, EventData, InstrumentId};
@@ -32,6 +33,14 @@ pub struct Change {
     pub touched: Touched,
     /// The trade that was executed, corrected or busted.
     pub trade: Option<Trade>,
+}
+
+/// The contract that this event removes, if any. Its id is never used again, so state that is kept under it can go.
+#[inline]
+#[must_use]
+pub fn removed_contract(event: &Event<'_>) -> Option<InstrumentId> {
+    let ContractEvent::ContractChanged(changed) = event.contract()? else { return None };
+    (changed.contract.state == ContractState::Removed).then_some(changed.instrument)
 }
 
 /// The best levels of a book.
@@ -63,7 +72,7 @@ impl Market {
     }
 
     /// Applies the next event and returns what it changed. Candles that are evicted from memory are passed to
-    /// `closed`. After an error nothing has changed.
+    /// `closed`, as are all those of a contract that the event removes. After an error nothing has changed.
     ///
     /// # Errors
     /// The event contradicts earlier ones.
@@ -87,7 +96,13 @@ impl Market {
             }
             Ok(EventData::TradeBusted(body)) => self.trades.change(&body.trade, TradeStatus::Busted),
             Ok(EventData::TradeCorrected(body)) => self.trades.change(&body.trade, TradeStatus::Corrected),
-            _ => None,
+            Ok(_) => None,
+            Err(_) => {
+                if let Some(instrument) = removed_contract(event) {
+                    self.candles.close_all(instrument, closed);
+                }
+                None
+            }
         };
         Ok(Change { touched, trade })
     }

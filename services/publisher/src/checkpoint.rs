@@ -8,7 +8,7 @@ use crate::itch::{ITCH_STOCK_LEN, Stock};
 use crate::listing::{Listing, ReportedLimitations};
 use node::configuration::FeedFormat;
 use persist::{Malformed, Persist, Reader, persist, persist_bytes, persist_enum};
-use wire::{InstrumentId, OrderId, Symbol};
+use wire::{InstrumentId, OrderId, Price, Symbol};
 
 /// The version of the publisher's checkpoint format. Increment it whenever the serialised state changes here
 /// or in `channel`, `archive`, `market` or `orders`.
@@ -86,6 +86,14 @@ impl Feed {
         if self.market.books().market_orders_name_no_price() {
             self.calls.running.save(to);
         }
+        // Earlier releases must be able to read the checkpoint of a cluster that has no contracts.
+        if self.lists_contracts() {
+            self.final_prices.save(to);
+        }
+    }
+
+    fn lists_contracts(&self) -> bool {
+        self.listings.keys().any(|id| id.is_contract())
     }
 
     /// Loads a saved state into a feed that has not applied any event.
@@ -107,6 +115,10 @@ impl Feed {
         if self.market.books().market_orders_name_no_price() {
             self.calls.running = from.read()?;
         }
+        if self.lists_contracts() {
+            from.extend::<(InstrumentId, Price)>(&mut self.final_prices)?;
+        }
+        self.locates = self.listings.values().map(|listing| listing.locate).collect();
         self.pending = Blocks::default();
         Ok(())
     }

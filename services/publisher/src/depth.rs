@@ -179,6 +179,10 @@ impl DepthFeed {
             return;
         }
         self.at = event.header().timestamp;
+        if let Some(id) = market::removed_contract(event) {
+            self.published.remove(&id);
+            return;
+        }
         // A correction or bust may concern a trade that has already been evicted from memory. Publish it only
         // if rules version 6 or later is active. Doing so for earlier events would change the sequence
         // numbers of all later messages on replay.

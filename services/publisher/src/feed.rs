@@ -11,17 +11,19 @@ use crate::calls::Calls;
 use crate::itch::{AddOrder, BrokenTrade, CrossTrade, Encode, Head, Number, SystemEvent, Trade};
 use crate::listing::{ItchLimitation, Listing};
 pub(crate) use display::{DisplayedOrder, ReferenceKind};
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use market::{Change, ClosedCandle, Market};
 use node::configuration::FeedFormat;
 use orders::{Books, Inconsistent, OrderQueue, Touched, keeps_priority};
 use rustc_hash::FxBuildHasher;
 use wire::command::AdoptedHistory;
+use wire::contracts::ContractEvent;
 use wire::event::{Accepted, Cancelled, Liquidity, PhaseChanged, Replaced, Restated, TradeSide, Triggered};
 use wire::market::MarketTerms;
 use wire::terms::{OrderType, Phase, Side, Terms};
 use wire::{Event, EventData, InstrumentId, Nanos, OrderId, Price, Qty, TradeId};
 
+mod contracts;
 mod display;
 
 type Map<K, V> = HashMap<K, V, FxBuildHasher>;
@@ -39,12 +41,16 @@ pub struct Feed {
     pub(crate) market: Market,
     pub(crate) calls: Calls,
     pub(crate) listings: Map<InstrumentId, Listing>,
+    /// The locate codes in `listings`.
+    pub(crate) locates: HashSet<u16, FxBuildHasher>,
+    /// The final prices of the contracts that have one and are not removed yet.
+    pub(crate) final_prices: Map<InstrumentId, Price>,
     pub(crate) displayed: Map<OrderId, DisplayedOrder>,
     /// Orders to display once the current command completes. Empty between commands.
     pub(crate) to_display: Map<OrderId, ReferenceKind>,
     /// The instrument of the orders in `to_display`.
     pub(crate) to_display_in: InstrumentId,
-    /// The number of instruments defined so far.
+    /// The number of instruments defined so far, without contracts.
     pub(crate) defined_count: usize,
     /// The time stamp of the last event.
     pub(crate) time: Nanos,
@@ -74,6 +80,8 @@ impl Feed {
             market: Market::new(limits),
             calls: Calls::default(),
             listings: Map::default(),
+            locates: HashSet::default(),
+            final_prices: Map::default(),
             displayed: Map::with_capacity_and_hasher(limits.books.open_orders as usize, FxBuildHasher),
             to_display: Map::default(),
             to_display_in: InstrumentId::default(),
@@ -108,14 +116,18 @@ impl Feed {
         };
         let change = self.market.apply(event, closed)?;
         self.calls.apply(event, self.market.books());
-        let Ok(data) = data else { return Ok(change) };
         if header.copied().is_some() {
             return Ok(change);
         }
-        self.time = header.timestamp;
-        if !std::mem::replace(&mut self.day_has_begun, true) {
-            self.emit(0, |head| SystemEvent { head, event: b'O' });
-        }
+        // The books have checked that an event which `data` cannot decode is known otherwise, or safe to skip.
+        let Ok(data) = data else {
+            if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
+                self.advance_to(header.timestamp);
+                self.contract_changed(changed);
+            }
+            return Ok(change);
+        };
+        self.advance_to(header.timestamp);
         self.translate(&data, &change, old_terms);
         if let Some((instrument, _)) = MarketTerms::of_event(&data, event.attachments())
             && matches!(data, EventData::BandsChanged(_))
@@ -164,6 +176,14 @@ impl Feed {
 
     fn books(&self) -> &Books {
         self.market.books()
+    }
+
+    /// Sets the time of the next messages, and announces the trading day if they are its first.
+    fn advance_to(&mut self, time: Nanos) {
+        self.time = time;
+        if !std::mem::replace(&mut self.day_has_begun, true) {
+            self.emit(0, |head| SystemEvent { head, event: b'O' });
+        }
     }
 
     /// The instrument's locate code; 0 if it has none.
@@ -216,11 +236,10 @@ impl Feed {
             }
             EventData::Restated(Restated { order }) => self.reduce(order.order, order.terms.instrument),
             EventData::InstrumentDefined(body) => {
-                self.defined_count += 1;
                 let terms = body.terms;
-                if let Some(listing) =
-                    Listing::new(&terms, self.defined_count, self.format, &mut self.limitations)
-                {
+                let locate = self.next_locate(terms.instrument);
+                if let Some(listing) = Listing::new(&terms, locate, self.format, &mut self.limitations) {
+                    self.locates.insert(listing.locate);
                     self.emit(listing.locate, |head| listing.directory(head, &terms));
                     self.emit(listing.locate, |head| listing.action(head, terms.phase, None));
                     self.listings.insert(terms.instrument, listing);
@@ -357,6 +376,11 @@ impl Feed {
             write(&listing.action(head, instrument.phase(), call));
             if let Some(call) = &call {
                 write(&listing.imbalance(head, call));
+            }
+            if let Some(price) = self.final_prices.get(&id) {
+                let (cross, action) = contracts::settlement(head, listing, *price, 0);
+                cross.iter().for_each(|cross| write(cross));
+                write(&action);
             }
             for side in [Side::Buy, Side::Sell] {
                 for order in self.books().queue(id, side) {

@@ -18,7 +18,7 @@ const REMEDY: &str = "a publisher with feed_format = \"wide\" sends all of it";
 #[derive(Clone, Debug)]
 pub struct Listing {
     pub(crate) format: FeedFormat,
-    /// The locate code. Instruments are numbered in the order of their definition.
+    /// The locate code. Instruments are numbered in the order of their definition, and contracts by their slots.
     pub locate: u16,
     /// The symbol, or `#` and the locate code if the symbol is too long.
     pub stock: Stock,
@@ -98,7 +98,7 @@ impl fmt::Display for ItchLimitation {
 }
 
 impl Listing {
-    /// The listing of the `number`th instrument, counted from 1; `None` if no locate code is left.
+    /// The listing with the locate code `number`; `None` if that is too high for ITCH.
     /// Limitations are appended to `limitations`.
     pub(crate) fn new(
         terms: &InstrumentTerms,

@@ -48,6 +48,8 @@ pub struct PublisherNode {
     sessions: Option<SessionSender>,
     candles: CandleStore,
     closed_candles: Vec<ClosedCandle>,
+    /// The contracts to evict from `candles`, once their last `closed_candles` are stored.
+    removed_contracts: Vec<wire::InstrumentId>,
     checksums: Checksums,
     loggers: Vec<Peer>,
     limits: market::Limits,
@@ -93,6 +95,7 @@ impl PublisherNode {
             depth,
             candles,
             closed_candles: Vec::new(),
+            removed_contracts: Vec::new(),
             loggers: configuration.event_peers(),
             limits,
             checkpoints: Some(Checkpoints::of(started, checkpoint::version(format))),
@@ -218,6 +221,7 @@ impl View for PublisherNode {
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
         let Self { feed, closed_candles, .. } = self;
         let change = feed.apply(event, &mut |candle| closed_candles.push(candle))?;
+        self.removed_contracts.extend(market::removed_contract(event));
         if let Some((depths, _)) = &mut self.depth {
             depths.apply(event, &change, &self.feed);
         }
@@ -252,6 +256,7 @@ impl FollowerNode for PublisherNode {
                 .keep_and(candle, |path, offset, bytes| checksums.append(path, offset, bytes))
                 .context("cannot write the candles to the disk")?;
         }
+        self.removed_contracts.drain(..).for_each(|contract| candles.evict(contract));
         if self.state == PublishState::Live {
             channel.provide_snapshot(feed.last() + 1, now, || feed.snapshot());
             if let Some((depths, channel)) = depth {

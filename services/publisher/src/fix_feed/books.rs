@@ -5,7 +5,7 @@ use super::updates::{Level, Status, Update, Updates};
 use market::{Trade, TradeStatus};
 use std::collections::BTreeMap;
 use wire::terms::Side;
-use wire::{InstrumentId, Nanos, Price};
+use wire::{InstrumentId, Nanos, Price, Symbol};
 
 /// The order of per-side arrays: bids at index 0, offers at index 1.
 pub(super) const SIDES: [Side; 2] = [Side::Buy, Side::Sell];
@@ -34,6 +34,8 @@ pub(super) struct BookChanges {
     pub(super) before: [BTreeMap<i64, Option<Level>>; 2],
     pub(super) trades: Vec<Trade>,
     pub(super) has_new_status: bool,
+    /// The symbol of the contract, if it was removed.
+    pub(super) removed: Option<Symbol>,
 }
 
 /// What has changed since members were last informed.
@@ -102,6 +104,12 @@ impl PublicBooks {
                 }
             }
             Update::LastTrade(trade) => book.last_trade = trade,
+            Update::Removed => {
+                let symbol = book.status.symbol;
+                self.by_symbol.remove(symbol.as_bytes());
+                self.books.remove(&id);
+                changes.removed = Some(symbol);
+            }
         }
     }
 

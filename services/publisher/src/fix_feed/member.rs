@@ -9,8 +9,8 @@ use fix::error::Excerpt;
 use fix::tags::msg_type;
 use fix::{Config, DisconnectReason, MemoryOutbox, Output, Session};
 use node::TokenBucket;
-use std::collections::BTreeMap;
-use wire::{InstrumentId, Nanos};
+use std::collections::btree_map::{BTreeMap, Entry};
+use wire::{InstrumentId, Nanos, Symbol};
 
 /// The maximum number of book subscriptions per session. Each symbol in a request counts as one.
 const MAX_SUBSCRIPTIONS: usize = 10_000;
@@ -100,6 +100,9 @@ impl Member {
             return self.log_out(now, books, text);
         }
         for (instrument, changed) in &changes.books {
+            if let Some(symbol) = changed.removed {
+                self.end_subscriptions(now, *instrument, symbol);
+            }
             let Some(book) = books.get(*instrument) else { continue };
             for subscription in self.subscriptions.get_mut(instrument).into_iter().flatten() {
                 match subscription.refresh(book, changed) {
@@ -120,6 +123,24 @@ impl Member {
             }
         }
         self.poll(now, books);
+    }
+
+    /// Ends the subscriptions to a contract that was removed, so that they no longer count against the limit.
+    fn end_subscriptions(&mut self, now: Nanos, instrument: InstrumentId, symbol: Symbol) {
+        for Subscription { id, .. } in self.subscriptions.remove(&instrument).into_iter().flatten() {
+            self.subscription_count -= 1;
+            if let Entry::Occupied(mut request) = self.requests.entry(id) {
+                request.get_mut().retain(|other| *other != instrument);
+                if request.get().is_empty() {
+                    request.remove();
+                }
+            }
+        }
+        if let Some(id) = self.statuses.remove(&instrument) {
+            self.session.send(now, msg_type::SECURITY_STATUS, |fields| {
+                messages::unknown_status(fields, &id, symbol.as_bytes(), true);
+            });
+        }
     }
 
     /// Sends a Logout. The session ends when the member answers, or after some seconds.
@@ -333,8 +354,9 @@ impl Member {
             return;
         }
         let Some((instrument, book)) = books.find(symbol) else {
-            self.session
-                .send(now, msg_type::SECURITY_STATUS, |fields| messages::unknown_status(fields, &id, symbol));
+            self.session.send(now, msg_type::SECURITY_STATUS, |fields| {
+                messages::unknown_status(fields, &id, symbol, false)
+            });
             return;
         };
         send_status(&mut self.session, now, &id, book, false);

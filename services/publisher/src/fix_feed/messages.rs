@@ -124,6 +124,7 @@ pub(super) fn status(fields: &mut Fields<'_>, version: Version, id: &[u8], book:
     // FIX 4.2 has no SecurityTradingStatus(326) for pre-open or opening rotation, so it reports all auction
     // phases as 5 (price indication).
     let (code, name) = match status.phase {
+        Phase::Closed if status.final_price.is_some() => (18, "settled"),
         Phase::Closed => (18, "closed"),
         Phase::PreOpen => (if is_fix44 { 21 } else { 5 }, "pre-open"),
         Phase::OpeningAuction => (if is_fix44 { 22 } else { 5 }, "opening auction"),
@@ -150,16 +151,19 @@ pub(super) fn status(fields: &mut Fields<'_>, version: Version, id: &[u8], book:
         fields.decimal(tags::HIGH_PX, call.price.0, status.price_decimals);
         fields.decimal(tags::LOW_PX, call.price.0, status.price_decimals);
     }
+    if let Some(price) = status.final_price {
+        fields.decimal(tags::LAST_PX, price.0, status.price_decimals);
+    }
     fields.timestamp(tags::TRANSACT_TIME, book.status_at);
     if is_fix44 {
         fields.str(tags::TEXT, name);
     }
 }
 
-/// SecurityStatus (f) of a symbol that does not exist.
-pub(super) fn unknown_status(fields: &mut Fields<'_>, id: &[u8], symbol: &[u8]) {
+/// SecurityStatus (f) of a symbol that does not exist, or no longer does.
+pub(super) fn unknown_status(fields: &mut Fields<'_>, id: &[u8], symbol: &[u8], is_update: bool) {
     fields.bytes(tags::SECURITY_STATUS_REQ_ID, id);
     fields.bytes(tags::SYMBOL, symbol);
-    fields.bool(tags::UNSOLICITED_INDICATOR, false);
+    fields.bool(tags::UNSOLICITED_INDICATOR, is_update);
     fields.u64(tags::SECURITY_TRADING_STATUS, UNKNOWN_OR_INVALID);
 }

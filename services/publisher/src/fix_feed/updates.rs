@@ -5,6 +5,7 @@ use crate::calls::{PublicCall, moves_market_orders};
 use market::{Change, Market, Trade, TradeStatus};
 use orders::{Instrument, Touched};
 use std::collections::BTreeMap;
+use wire::contracts::{ContractEvent, ContractState};
 use wire::terms::{Phase, Side};
 use wire::{Event, InstrumentId, Nanos, Price, Qty, Symbol};
 
@@ -28,6 +29,8 @@ pub(super) struct Status {
     pub(super) quantity_decimals: u8,
     pub(super) phase: Phase,
     pub(super) call: Option<PublicCall>,
+    /// The final price of a contract, once it is known.
+    pub(super) final_price: Option<Price>,
 }
 
 /// One change of an instrument.
@@ -42,6 +45,8 @@ pub(super) enum Update {
     /// Sets the latest unbusted trade without announcing a new one. Used after a bust or correction, and in a
     /// full image.
     LastTrade(Option<Trade>),
+    /// The contract no longer exists.
+    Removed,
 }
 
 /// Changes of the market, in their order.
@@ -74,6 +79,13 @@ impl UpdateCollector {
                 let last = market.recent_trades().of(trade.instrument).find(|trade| stands(trade));
                 waiting.push((trade.instrument, Update::LastTrade(last.copied())));
             }
+        }
+        if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
+            let id = changed.instrument;
+            if changed.contract.state == ContractState::Removed {
+                return waiting.push((id, Update::Removed));
+            }
+            waiting.extend(books.instrument(id).map(|instrument| (id, status(instrument, feed))));
         }
         match change.touched {
             Touched::Nothing => {}
@@ -142,6 +154,7 @@ fn status(instrument: &Instrument, feed: &Feed) -> Update {
         quantity_decimals: terms.quantity_decimals(),
         phase: instrument.phase(),
         call: feed.calls.get(terms.instrument),
+        final_price: feed.final_prices.get(&{ terms.instrument }).copied(),
     };
     Update::Status(status, feed.time)
 }

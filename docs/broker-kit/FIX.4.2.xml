@@ -78,6 +78,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
    <field name='OrigClOrdID' required='Y'/>
@@ -110,6 +111,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
   </message>
   <message name='OrderStatusRequest' msgtype='H' msgcat='app'>
    <field name='ClOrdID' required='Y'/>
@@ -266,6 +268,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
   </message>
   <message name='OrderCancelReject' msgtype='9' msgcat='app'>
    <field name='OrderID' required='Y'/>
@@ -306,6 +309,9 @@
    <field name='DynamicCorridor' required='N'/>
    <field name='AuctionCorridor' required='N'/>
    <field name='MinimumValue' required='N'/>
+   <field name='ContractCap' required='N'/>
+   <field name='ContractExpiry' required='N'/>
+   <field name='FinalPrice' required='N'/>
    <group name='NoTickRules' required='N'>
     <field name='StartTickPriceRange' required='Y'/>
     <field name='TickIncrement' required='N'/>
@@ -673,6 +679,10 @@
   <field number='5055' name='StopLossLimitPx' type='FLOAT'/>
   <field number='5056' name='TrailTicks' type='INT'/>
   <field number='5057' name='TrailBasisPoints' type='INT'/>
+  <field number='5058' name='ReduceOnly' type='BOOLEAN'/>
+  <field number='5060' name='ContractCap' type='FLOAT'/>
+  <field number='5061' name='ContractExpiry' type='UTCTIMESTAMP'/>
+  <field number='5062' name='FinalPrice' type='FLOAT'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

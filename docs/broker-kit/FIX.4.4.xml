@@ -78,6 +78,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
    <field name='OrigClOrdID' required='Y'/>
@@ -109,6 +110,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
   </message>
   <message name='OrderStatusRequest' msgtype='H' msgcat='app'>
    <field name='ClOrdID' required='Y'/>
@@ -154,6 +156,17 @@
    <field name='TradSesReqID' required='Y'/>
    <field name='SubscriptionRequestType' required='Y'/>
    <field name='TradingSessionID' required='N'/>
+  </message>
+  <message name='RequestForPositions' msgtype='AN' msgcat='app'>
+   <field name='PosReqID' required='Y'/>
+   <field name='PosReqType' required='Y'/>
+   <field name='Account' required='Y'/>
+   <field name='AccountType' required='Y'/>
+   <field name='ClearingBusinessDate' required='Y'/>
+   <field name='TransactTime' required='Y'/>
+   <field name='SubscriptionRequestType' required='N'/>
+   <field name='ResponseTransportType' required='N'/>
+   <field name='PositionCursor' required='N'/>
   </message>
   <message name='MassQuote' msgtype='i' msgcat='app'>
    <field name='QuoteID' required='Y'/>
@@ -301,6 +314,7 @@
    <field name='StopLossLimitPx' required='N'/>
    <field name='TrailTicks' required='N'/>
    <field name='TrailBasisPoints' required='N'/>
+   <field name='ReduceOnly' required='N'/>
    <group name='NoPartyIDs' required='N'>
     <field name='PartyID' required='Y'/>
     <field name='PartyIDSource' required='N'/>
@@ -363,6 +377,9 @@
     <field name='DynamicCorridor' required='N'/>
     <field name='AuctionCorridor' required='N'/>
     <field name='MinimumValue' required='N'/>
+    <field name='ContractCap' required='N'/>
+    <field name='ContractExpiry' required='N'/>
+    <field name='FinalPrice' required='N'/>
     <group name='NoTickRules' required='N'>
      <field name='StartTickPriceRange' required='Y'/>
      <field name='TickIncrement' required='N'/>
@@ -385,6 +402,9 @@
    <field name='DynamicCorridor' required='N'/>
    <field name='AuctionCorridor' required='N'/>
    <field name='MinimumValue' required='N'/>
+   <field name='ContractCap' required='N'/>
+   <field name='ContractExpiry' required='N'/>
+   <field name='FinalPrice' required='N'/>
    <group name='NoTickRules' required='N'>
     <field name='StartTickPriceRange' required='Y'/>
     <field name='TickIncrement' required='N'/>
@@ -396,6 +416,60 @@
    <field name='TradSesReqID' required='N'/>
    <field name='UnsolicitedIndicator' required='N'/>
    <field name='Text' required='N'/>
+  </message>
+  <message name='RequestForPositionsAck' msgtype='AO' msgcat='app'>
+   <field name='PosMaintRptID' required='Y'/>
+   <field name='PosReqResult' required='Y'/>
+   <field name='PosReqStatus' required='Y'/>
+   <field name='Account' required='Y'/>
+   <field name='AccountType' required='Y'/>
+   <field name='PosReqID' required='N'/>
+   <field name='TotalNumPosReports' required='N'/>
+   <field name='Text' required='N'/>
+   <field name='PositionCursor' required='N'/>
+   <group name='NoPartyIDs' required='N'>
+    <field name='PartyID' required='Y'/>
+    <field name='PartyIDSource' required='N'/>
+    <field name='PartyRole' required='N'/>
+    <group name='NoPartySubIDs' required='N'>
+     <field name='PartySubID' required='Y'/>
+     <field name='PartySubIDType' required='N'/>
+    </group>
+   </group>
+  </message>
+  <message name='PositionReport' msgtype='AP' msgcat='app'>
+   <field name='PosMaintRptID' required='Y'/>
+   <field name='PosReqResult' required='Y'/>
+   <field name='ClearingBusinessDate' required='Y'/>
+   <field name='Account' required='Y'/>
+   <field name='AccountType' required='Y'/>
+   <field name='SettlPrice' required='Y'/>
+   <field name='SettlPriceType' required='Y'/>
+   <field name='PriorSettlPrice' required='Y'/>
+   <field name='PosReqID' required='N'/>
+   <field name='PosReqType' required='N'/>
+   <field name='TotalNumPosReports' required='N'/>
+   <field name='UnsolicitedIndicator' required='N'/>
+   <field name='Symbol' required='N'/>
+   <field name='Currency' required='N'/>
+   <group name='NoPartyIDs' required='N'>
+    <field name='PartyID' required='Y'/>
+    <field name='PartyIDSource' required='N'/>
+    <field name='PartyRole' required='N'/>
+    <group name='NoPartySubIDs' required='N'>
+     <field name='PartySubID' required='Y'/>
+     <field name='PartySubIDType' required='N'/>
+    </group>
+   </group>
+   <group name='NoPositions' required='N'>
+    <field name='PosType' required='Y'/>
+    <field name='LongQty' required='N'/>
+    <field name='ShortQty' required='N'/>
+   </group>
+   <group name='NoPosAmt' required='N'>
+    <field name='PosAmtType' required='Y'/>
+    <field name='PosAmt' required='N'/>
+   </group>
   </message>
   <message name='MassQuoteAcknowledgement' msgtype='b' msgcat='app'>
    <field name='QuoteStatus' required='Y'/>
@@ -718,6 +792,46 @@
    <value enum='1' description='STATUS_FOR_ORDERS_FOR_A_SECURITY'/>
    <value enum='7' description='STATUS_FOR_ALL_ORDERS'/>
   </field>
+  <field number='702' name='NoPositions' type='INT'/>
+  <field number='703' name='PosType' type='STRING'>
+   <value enum='TOT' description='TOTAL_TRANSACTION_QTY'/>
+   <value enum='DLV' description='DELIVERY_QTY'/>
+  </field>
+  <field number='704' name='LongQty' type='FLOAT'/>
+  <field number='705' name='ShortQty' type='FLOAT'/>
+  <field number='707' name='PosAmtType' type='STRING'>
+   <value enum='IMTM' description='INCREMENTAL_MARK_TO_MARKET_AMOUNT'/>
+   <value enum='TVAR' description='TRADE_VARIATION_AMOUNT'/>
+   <value enum='CASH' description='CASH_AMOUNT'/>
+  </field>
+  <field number='708' name='PosAmt' type='FLOAT'/>
+  <field number='710' name='PosReqID' type='STRING'/>
+  <field number='715' name='ClearingBusinessDate' type='LOCALMKTDATE'/>
+  <field number='721' name='PosMaintRptID' type='STRING'/>
+  <field number='724' name='PosReqType' type='INT'>
+   <value enum='0' description='POSITIONS'/>
+  </field>
+  <field number='725' name='ResponseTransportType' type='INT'/>
+  <field number='727' name='TotalNumPosReports' type='INT'/>
+  <field number='728' name='PosReqResult' type='INT'>
+   <value enum='0' description='VALID_REQUEST'/>
+   <value enum='1' description='INVALID_OR_UNSUPPORTED_REQUEST'/>
+   <value enum='2' description='NO_POSITIONS_FOUND'/>
+   <value enum='3' description='NOT_AUTHORIZED'/>
+   <value enum='99' description='OTHER'/>
+  </field>
+  <field number='729' name='PosReqStatus' type='INT'>
+   <value enum='0' description='COMPLETED'/>
+   <value enum='1' description='COMPLETED_WITH_WARNINGS'/>
+   <value enum='2' description='REJECTED'/>
+  </field>
+  <field number='730' name='SettlPrice' type='FLOAT'/>
+  <field number='731' name='SettlPriceType' type='INT'>
+   <value enum='1' description='FINAL'/>
+   <value enum='2' description='THEORETICAL'/>
+  </field>
+  <field number='734' name='PriorSettlPrice' type='FLOAT'/>
+  <field number='753' name='NoPosAmt' type='INT'/>
   <field number='789' name='NextExpectedMsgSeqNum' type='INT'/>
   <field number='790' name='OrdStatusReqID' type='STRING'/>
   <field number='797' name='CopyMsgIndicator' type='BOOLEAN'/>
@@ -813,6 +927,11 @@
   <field number='5055' name='StopLossLimitPx' type='FLOAT'/>
   <field number='5056' name='TrailTicks' type='INT'/>
   <field number='5057' name='TrailBasisPoints' type='INT'/>
+  <field number='5058' name='ReduceOnly' type='BOOLEAN'/>
+  <field number='5059' name='PositionCursor' type='INT'/>
+  <field number='5060' name='ContractCap' type='FLOAT'/>
+  <field number='5061' name='ContractExpiry' type='UTCTIMESTAMP'/>
+  <field number='5062' name='FinalPrice' type='FLOAT'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

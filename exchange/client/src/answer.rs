@@ -2,6 +2,10 @@
 
 use sbe::accounts::{AccountReport, AccountRequest};
 use sbe::attributes::{AttributedOrder, AttributedReplace};
+use sbe::contracts::{
+    Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest, ReduceOnlyNotice,
+    Settlement,
+};
 use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
 use sbe::markets::{Markets, MarketsRequest, PhaseChange};
@@ -35,6 +39,8 @@ macro_rules! requests {
                 /// An order, a cancel, a replace or a mass cancel.
                 request: Box<Request>,
             },
+            /// See [`ContractsRequest`].
+            Contracts(ContractsRequest),
         }
 
         $(impl From<$name> for Request {
@@ -49,6 +55,7 @@ macro_rules! requests {
                     $(Self::$name(request) => request.encode(to),)*
                     Self::ReferenceData(request) => request.encode(to),
                     Self::Markets(request) => request.encode(to),
+                    Self::Contracts(request) => request.encode(to),
                     Self::Dated { first_attempt, request } => {
                         let mut encoded = Vec::new();
                         request.encode(&mut encoded);
@@ -62,7 +69,7 @@ macro_rules! requests {
             pub(crate) fn id(&self) -> Option<&Text> {
                 match self {
                     $(Self::$name(request) => Some(&request.request_id),)*
-                    Self::ReferenceData(_) | Self::Markets(_) => None,
+                    Self::ReferenceData(_) | Self::Markets(_) | Self::Contracts(_) => None,
                     Self::Dated { request, .. } => request.id(),
                 }
             }
@@ -86,6 +93,7 @@ requests!(
     AttributedReplace,
     QuoteProtection,
     AccountRequest,
+    PositionsRequest,
 );
 
 impl Request {
@@ -98,6 +106,8 @@ impl Request {
                 | Self::ReferenceData(_)
                 | Self::Markets(_)
                 | Self::AccountRequest(_)
+                | Self::Contracts(_)
+                | Self::PositionsRequest(_)
         )
     }
 }
@@ -123,6 +133,10 @@ pub enum Answer {
     Markets(Markets),
     /// The balances and positions that were asked for.
     Account(AccountReport),
+    /// The terms of contracts that were asked for.
+    Contracts(Contracts),
+    /// The positions in contracts that were asked for.
+    Positions(PositionsReport),
 }
 
 /// The ledger's answer to an operation.
@@ -162,6 +176,12 @@ pub enum Report {
     /// An instrument's trading phase, sent after each logon and on each change if
     /// [`Config::follows_phases`](crate::Config::follows_phases) is set.
     Phase(PhaseChange),
+    /// The account's position in a contract after the fill in the next report.
+    Position(PositionUpdate),
+    /// The order in the next report is reduce-only.
+    ReduceOnly(ReduceOnlyNotice),
+    /// A position in a contract was closed at the final price.
+    Settlement(Settlement),
 }
 
 /// Why a request has no answer from the exchange.

@@ -8,6 +8,7 @@ use crate::session::nanos;
 use crate::{
     Answer, Config, Connector, Error, OperationResult, Operations, Output, Report, Request, Session, Stream,
 };
+use sbe::contracts::{ContractTerms, ContractsRequest};
 use sbe::markets::{Market, MarketsRequest};
 use sbe::session::{ReferenceData, ReferenceDataRequest};
 use std::future::poll_fn;
@@ -140,6 +141,24 @@ impl Client {
                 return Err(Error::Unknown);
             };
             all.extend(page.markets);
+            request.first_instrument = page.next_instrument;
+            if page.next_instrument == InstrumentId(0) {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// The cap, expiry, state and description of each contract.
+    ///
+    /// # Errors
+    /// No gateway has answered.
+    pub async fn contracts(&self) -> Result<Vec<ContractTerms>, Error> {
+        let (mut all, mut request) = (Vec::new(), ContractsRequest::default());
+        loop {
+            let Answer::Contracts(page) = self.request(Request::Contracts(request)).await? else {
+                return Err(Error::Unknown);
+            };
+            all.extend(page.contract_list);
             request.first_instrument = page.next_instrument;
             if page.next_instrument == InstrumentId(0) {
                 return Ok(all);

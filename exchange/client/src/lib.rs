@@ -48,6 +48,10 @@ pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
 pub use sbe::accounts::{AccountReport, AccountRequest};
 pub use sbe::attributes::{AttributeValue, AttributedOrder, AttributedReplace};
+pub use sbe::contracts::{
+    ContractTerms, PositionUpdate, PositionsReport, PositionsRequest, ReduceOnlyNotice, Settlement,
+    ValuedPosition,
+};
 pub use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails, Party, ShortSale};
 pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
 pub use sbe::markets::{Market, PhaseChange};

@@ -340,6 +340,16 @@ impl<T> Session<T> {
                 self.advance(now, report.report);
                 self.answer(&report.request_id, SessionId(0), || Answer::Account(report.clone()));
             }
+            GatewayMessage::Contracts(page) => {
+                self.requests.handle_direct_answer(page.message_number, Ok(Answer::Contracts(page)));
+            }
+            GatewayMessage::PositionsReport(report) => {
+                self.advance(now, report.report);
+                self.answer(&report.request_id, SessionId(0), || Answer::Positions(report.clone()));
+            }
+            GatewayMessage::PositionUpdate(update) => self.early.push(Report::Position(update)),
+            GatewayMessage::ReduceOnlyNotice(notice) => self.early.push(Report::ReduceOnly(notice)),
+            GatewayMessage::Settlement(report) => self.report(now, report.report, Report::Settlement(report)),
             GatewayMessage::PhaseChange(change) => {
                 self.requests.outputs.push_back(Output::Report(Report::Phase(change)));
             }

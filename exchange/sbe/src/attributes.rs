@@ -49,7 +49,7 @@ records! {
 
     /// An optional attribute of an order.
     AttributeValue {
-        /// 1 stopLossPrice, 2 stopLossLimit, 4 trailingTicks, 5 trailingBasisPoints.
+        /// 1 stopLossPrice, 2 stopLossLimit, 4 trailingTicks, 5 trailingBasisPoints, 6 reduceOnly.
         attribute_id: u16,
         /// A price in the instrument's units, a whole number, or 0 or 1 for a flag.
         attribute_value: i64,

@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `session`, `orders`, `attributes`, `details`, `stops`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
+//! | `session`, `orders`, `attributes`, `details`, `stops`, `quotes`, `markets`, `accounts`, `contracts`, `ledger` | the messages |
 //! | `record`, `member` | generate a struct, its codec and its schema entry from a field table |
 //! | `framing` | splits a byte stream into messages |
 //! | `connection` | state that both ends need: buffers, message numbers, heartbeat times |
@@ -26,6 +26,7 @@
 pub mod accounts;
 pub mod attributes;
 mod connection;
+pub mod contracts;
 pub mod details;
 mod framing;
 pub mod ledger;
@@ -72,6 +73,8 @@ record::families! {
         accounts::AccountRequest,
         ledger::LedgerBatch,
         ledger::EncodedLedgerBatch,
+        contracts::ContractsRequest,
+        contracts::PositionsRequest,
     }
 
     /// A message of a gateway.
@@ -94,5 +97,10 @@ record::families! {
         accounts::AccountReport,
         ledger::LedgerResults,
         ledger::HoldEnded,
+        contracts::Contracts,
+        contracts::PositionsReport,
+        contracts::PositionUpdate,
+        contracts::ReduceOnlyNotice,
+        contracts::Settlement,
     }
 }

@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use std::fmt;
 use wire::auction::{CallReason, Corridor};
 use wire::batch::RefusalDetail;
+use wire::contracts::ContractState;
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
 use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
 use wire::terms::{
@@ -192,6 +193,7 @@ choices! {
     CallReason = "CallReason",
     CancelReason = "CancelReason",
     CancelWhen = "CancelWhen",
+    ContractState = "ContractState",
     HoldAction = "HoldAction",
     Liquidity = "Liquidity",
     MassScope = "MassScope",

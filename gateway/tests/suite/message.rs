@@ -35,8 +35,8 @@ impl FixMessage {
         }
         let version =
             Version::of(self.get(8).as_bytes()).unwrap_or_else(|| panic!("of which version is {self}"));
-        // Only a session that has placed an order with a stop-loss or a trailing distance gets these tags.
-        let fields = self.0.iter().filter(|(tag, _)| !(5054..=5057).contains(tag));
+        // Only a session that has sent these tags itself gets them.
+        let fields = self.0.iter().filter(|(tag, _)| !(5054..=5059).contains(tag));
         let fields: Vec<_> = fields.map(|(tag, value)| (*tag, value.as_str())).collect();
         stock::judge(version, &fields).unwrap_or_else(|why| panic!("{why}: {self}"));
     }

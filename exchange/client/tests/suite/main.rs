@@ -266,3 +266,44 @@ fn a_notice_comes_once_with_its_report_and_a_first_logon_has_no_gap() {
     let reports: Vec<_> = std::iter::from_fn(|| script.session.poll()).collect();
     assert_eq!(reports, [Report::Protection(notice), Report::Quotes(report)].map(Output::Report));
 }
+
+#[test]
+fn positions_answer_their_request_and_a_settlement_is_a_numbered_report() {
+    let mut script = Script::new();
+    let request = PositionsRequest { request_id: "p".into(), ..PositionsRequest::default() };
+    script.session.request(script.now, request.clone().into(), 1);
+    script.session.request(script.now, Request::Contracts(Default::default()), 2);
+    assert_eq!(script.sent()[0], ClientMessage::PositionsRequest(request));
+    let (event, transact_time) = (Outbound(7), script.now);
+    let positions = PositionsReport {
+        report: 3,
+        event,
+        transact_time,
+        next_entry: 0,
+        positions: Vec::new(),
+        request_id: "p".into(),
+    };
+    let contracts = sbe::contracts::Contracts { message_number: 3, ..Default::default() };
+    let settlement = Settlement {
+        report: 4,
+        event,
+        transact_time,
+        copy_of: wire::SessionId(0),
+        account: AccountId(1),
+        instrument: InstrumentId::of_contract(9, 1),
+        quantity: -2,
+        final_price: Price(0),
+        paid: Money(200),
+        realized: Money(80),
+    };
+    script.receive(&positions);
+    script.receive(&contracts);
+    script.receive(&settlement);
+    let expected = [
+        Output::Answer(1, Ok(Answer::Positions(positions))),
+        Output::Answer(2, Ok(Answer::Contracts(contracts))),
+        Output::Report(Report::Settlement(settlement)),
+    ];
+    assert_eq!(std::iter::from_fn(|| script.session.poll()).collect::<Vec<_>>(), expected);
+    assert_eq!(script.session.last_report(), 4);
+}

@@ -23,6 +23,7 @@ mod fix44;
 mod format;
 mod ledger;
 mod market_data;
+mod positions;
 mod quotes;
 
 pub use fix42::FIX42;

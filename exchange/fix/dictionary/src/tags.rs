@@ -195,6 +195,24 @@ tags! {
     CL_ORD_LINK_ID = 583, "ClOrdLinkID";
     MASS_STATUS_REQ_ID = 584, "MassStatusReqID";
     MASS_STATUS_REQ_TYPE = 585, "MassStatusReqType";
+    NO_POSITIONS = 702, "NoPositions";
+    POS_TYPE = 703, "PosType";
+    LONG_QTY = 704, "LongQty";
+    SHORT_QTY = 705, "ShortQty";
+    POS_AMT_TYPE = 707, "PosAmtType";
+    POS_AMT = 708, "PosAmt";
+    POS_REQ_ID = 710, "PosReqID";
+    CLEARING_BUSINESS_DATE = 715, "ClearingBusinessDate";
+    POS_MAINT_RPT_ID = 721, "PosMaintRptID";
+    POS_REQ_TYPE = 724, "PosReqType";
+    RESPONSE_TRANSPORT_TYPE = 725, "ResponseTransportType";
+    TOTAL_NUM_POS_REPORTS = 727, "TotalNumPosReports";
+    POS_REQ_RESULT = 728, "PosReqResult";
+    POS_REQ_STATUS = 729, "PosReqStatus";
+    SETTL_PRICE = 730, "SettlPrice";
+    SETTL_PRICE_TYPE = 731, "SettlPriceType";
+    PRIOR_SETTL_PRICE = 734, "PriorSettlPrice";
+    NO_POS_AMT = 753, "NoPosAmt";
     NEXT_EXPECTED_MSG_SEQ_NUM = 789, "NextExpectedMsgSeqNum";
     ORD_STATUS_REQ_ID = 790, "OrdStatusReqID";
     COPY_MSG_INDICATOR = 797, "CopyMsgIndicator";
@@ -267,6 +285,11 @@ tags! {
     STOP_LOSS_LIMIT_PX = 5055, "StopLossLimitPx";
     TRAIL_TICKS = 5056, "TrailTicks";
     TRAIL_BASIS_POINTS = 5057, "TrailBasisPoints";
+    REDUCE_ONLY = 5058, "ReduceOnly";
+    POSITION_CURSOR = 5059, "PositionCursor";
+    CONTRACT_CAP = 5060, "ContractCap";
+    CONTRACT_EXPIRY = 5061, "ContractExpiry";
+    FINAL_PRICE = 5062, "FinalPrice";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }
@@ -315,6 +338,9 @@ pub mod msg_type {
         ORDER_MASS_CANCEL_REQUEST = "q", "OrderMassCancelRequest";
         ORDER_MASS_CANCEL_REPORT = "r", "OrderMassCancelReport";
         ORDER_MASS_STATUS_REQUEST = "AF", "OrderMassStatusRequest";
+        REQUEST_FOR_POSITIONS = "AN", "RequestForPositions";
+        REQUEST_FOR_POSITIONS_ACK = "AO", "RequestForPositionsAck";
+        POSITION_REPORT = "AP", "PositionReport";
         MASS_QUOTE = "i", "MassQuote";
         QUOTE_CANCEL = "Z", "QuoteCancel";
         MASS_QUOTE_ACKNOWLEDGEMENT = "b", "MassQuoteAcknowledgement";

@@ -8,7 +8,7 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 30] = [
+const EXTENSIONS: [(&str, u32); 33] = [
     ("i", 2964),
     ("i", 5037),
     ("i", 5038),
@@ -31,6 +31,9 @@ const EXTENSIONS: [(&str, u32); 30] = [
     ("G", 5055),
     ("G", 5056),
     ("G", 5057),
+    ("D", 5058),
+    ("G", 5058),
+    ("AN", 5059),
     ("q", 1),
     ("q", 37),
     ("q", 5029),
@@ -96,8 +99,8 @@ fn sent_messages_have_all_required_fields_of_the_standard_and_no_others_than_its
                 assert!(!required || rule.required.contains(tag), "{whose} lacks {tag}");
             }
             for tag in tags_of(rule).into_iter().filter(|tag| !stock::FULL_TERMS.contains(tag)) {
-                // Only the owner of such an order gets these, and it has sent them itself.
-                let is_condition = (5054..=5057).contains(&tag) && rule.msg_type == "8";
+                // Only a client that has sent these itself gets them.
+                let is_condition = matches!((rule.msg_type, tag), ("8", 5054..=5058) | ("AO", 5059));
                 assert!(theirs.fields.contains_key(&tag) || is_condition, "{whose} has {tag}");
             }
         }

@@ -215,16 +215,19 @@ impl RequestReader<'_> {
                 self.protection(protection)?
             }
             ClientMessage::AccountRequest(query) if self.rules.reports_holdings() => {
-                self.attached.add(&FirstHolding(query.first_entry));
-                Request::MassStatus(MassStatusRequest {
-                    session,
-                    client_seq,
-                    scope: MassScope::Account,
-                    reserved: [0; 3],
-                    instrument: InstrumentId(0),
-                    account: self.account(query.account),
-                    request: self.id("requestId", &query.request_id)?,
-                })
+                self.holdings(InstrumentId(0), query.account, query.first_entry, &query.request_id)?
+            }
+            ClientMessage::PositionsRequest(query) if self.rules.has_contracts() => {
+                self.holdings(InstrumentId::ALL, query.account, query.first_entry, &query.request_id)?
+            }
+            ClientMessage::PositionsRequest(_) => {
+                return Err(
+                    "this message begins with rules 10: an operator activates them with `lockstep rules 10`"
+                        .into(),
+                );
+            }
+            ClientMessage::ContractsRequest(request) => {
+                Request::Definitions(DefinitionsRequest::Contracts(request.first_instrument))
             }
             ClientMessage::QuoteProtection(_) | ClientMessage::AccountRequest(_) => {
                 return Err(
@@ -269,6 +272,27 @@ impl RequestReader<'_> {
             ClientMessage::EncodedLedgerBatch(batch) => self.batch(batch.token, &batch.operations)?,
             _ => return Err("this message is not a request".into()),
         })
+    }
+
+    /// Builds a query for an account's holdings. The engine only echoes `instrument`, which tells any gateway the message
+    /// to respond with: a PositionsReport for `ALL`, and otherwise an AccountReport.
+    fn holdings(
+        &mut self,
+        instrument: InstrumentId,
+        account: AccountId,
+        first: u32,
+        id: &Text,
+    ) -> Result<Request, Invalid> {
+        self.attached.add(&FirstHolding(first));
+        Ok(Request::MassStatus(MassStatusRequest {
+            session: self.session,
+            client_seq: CLIENT_SEQ,
+            scope: MassScope::Account,
+            reserved: [0; 3],
+            instrument,
+            account: self.account(account),
+            request: self.id("requestId", id)?,
+        }))
     }
 
     /// Checks and attaches the attributes that a request names.

@@ -125,6 +125,18 @@ impl Instruments {
         }
     }
 
+    pub(crate) fn contract(&self, id: InstrumentId) -> Option<&ListedContract> {
+        self.contracts.get(&id)
+    }
+
+    /// Iterates over the contracts whose id is at least `first`, in id order.
+    pub(crate) fn contracts_from(
+        &self,
+        first: InstrumentId,
+    ) -> impl Iterator<Item = (&InstrumentId, &ListedContract)> {
+        self.contracts.range(first..)
+    }
+
     /// The notation of an instrument that exists, or of a contract that was recently removed.
     #[inline]
     pub(crate) fn notation(&self, id: InstrumentId) -> Option<Notation> {

@@ -30,6 +30,9 @@ pub static FIX42: Dictionary = Dictionary {
         (5051, Format::Decimal),
         (5052, Format::Decimal),
         (5053, Format::Decimal),
+        (5060, Format::Decimal),
+        (5061, Format::Timestamp),
+        (5062, Format::Decimal),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -115,7 +118,7 @@ pub static FIX42: Dictionary = Dictionary {
             ..MessageRule::new(
                 "d",
                 &[320, 322, 393],
-                &[323, 55, 107, 15, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+                &[323, 55, 107, 15, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053, 5060, 5061, 5062],
             )
         },
         MessageRule::new("h", &[336, 340], &[335, 325, 58]),

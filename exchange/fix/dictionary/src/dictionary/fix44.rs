@@ -1,7 +1,7 @@
 //! The FIX 4.4 dictionary: session messages, client requests and the exchange's responses.
 
 use super::format::by_tag;
-use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
+use super::{Dictionary, Format, Group, MessageRule, ledger, positions, quotes};
 
 /// FIX 4.4.
 pub static FIX44: Dictionary = Dictionary {
@@ -33,6 +33,10 @@ pub static FIX44: Dictionary = Dictionary {
         (5051, Format::Decimal),
         (5052, Format::Decimal),
         (5053, Format::Decimal),
+        (5059, Format::Count),
+        (5060, Format::Decimal),
+        (5061, Format::Timestamp),
+        (5062, Format::Decimal),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -134,6 +138,7 @@ pub static FIX44: Dictionary = Dictionary {
             groups: &[SECURITY_IDS, EVENTS, ATTRIBUTES, UNDERLYINGS, LEGS],
         },
         MessageRule { ignored: &[&[338, 339, 625]], ..MessageRule::new("g", &[335, 263], &[336]) },
+        positions::REQUEST,
         quotes::MASS_QUOTE_44,
         quotes::QUOTE_CANCEL_44,
         ledger::OPEN_ACCOUNT,
@@ -162,7 +167,7 @@ pub static FIX44: Dictionary = Dictionary {
             groups: &[Group {
                 count: 146,
                 first: 55,
-                others: &[107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+                others: &[107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053, 5060, 5061, 5062],
                 groups: &[TICK_RULES],
             }],
             ..MessageRule::new("y", &[320, 322, 560], &[393, 893])
@@ -172,10 +177,12 @@ pub static FIX44: Dictionary = Dictionary {
             ..MessageRule::new(
                 "d",
                 &[320, 322, 323],
-                &[55, 107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+                &[55, 107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053, 5060, 5061, 5062],
             )
         },
         MessageRule::new("h", &[336, 340], &[335, 325, 58]),
+        positions::ACKNOWLEDGEMENT,
+        positions::REPORT,
         quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
     ],
@@ -247,13 +254,13 @@ static FORMATS: [Format; 957] = by_tag(&[
         Format::Count,
         &[
             7, 9, 16, 33, 34, 36, 45, 78, 90, 93, 95, 136, 146, 212, 232, 295, 296, 348, 350, 354, 362, 364,
-            369, 382, 383, 384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 711,
-            789, 802, 804, 864, 870, 887,
+            369, 382, 383, 384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 702,
+            711, 753, 789, 802, 804, 864, 870, 887,
         ],
     ),
     (
         Format::Int,
-        &[108, 157, 226, 244, 251, 304, 315, 368, 371, 393, 462, 533, 538, 607, 661, 663, 698, 805, 911],
+        &[108, 157, 226, 244, 251, 304, 315, 368, 371, 393, 462, 533, 538, 607, 661, 663, 698, 727, 805, 911],
     ),
     (
         Format::Decimal,
@@ -262,8 +269,8 @@ static FORMATS: [Format; 957] = by_tag(&[
             155, 158, 159, 188, 189, 190, 191, 192, 194, 195, 202, 210, 211, 218, 223, 227, 228, 231, 236,
             237, 238, 245, 246, 252, 253, 260, 293, 294, 316, 381, 387, 389, 424, 425, 426, 435, 436, 437,
             469, 485, 516, 520, 561, 562, 612, 614, 615, 623, 631, 632, 633, 634, 639, 640, 641, 642, 643,
-            651, 652, 662, 669, 697, 738, 810, 839, 845, 849, 850, 867, 869, 879, 882, 883, 884, 885, 886,
-            898, 920, 921, 922,
+            651, 652, 662, 669, 697, 704, 705, 708, 730, 734, 738, 810, 839, 845, 849, 850, 867, 869, 879,
+            882, 883, 884, 885, 886, 898, 920, 921, 922,
         ],
     ),
     (Format::Timestamp, &[52, 60, 62, 122, 126, 168, 341, 342, 343, 344, 345, 367, 438, 483, 515, 586, 629]),
@@ -271,12 +278,12 @@ static FORMATS: [Format; 957] = by_tag(&[
         Format::Date,
         &[
             64, 75, 193, 224, 225, 229, 230, 240, 241, 242, 247, 248, 249, 254, 259, 432, 541, 542, 611, 696,
-            701, 739, 866, 873, 874, 915, 916, 917, 956,
+            701, 715, 739, 866, 873, 874, 915, 916, 917, 956,
         ],
     ),
-    (Format::OneOf("01"), &[201, 203, 591, 638, 827, 835, 841, 854]),
-    (Format::OneOf("012"), &[263, 301, 427, 468, 589, 590, 775, 837, 843, 891]),
-    (Format::OneOf("0123"), &[321, 537, 836, 842, 919]),
+    (Format::OneOf("01"), &[201, 203, 591, 638, 725, 827, 835, 841, 854]),
+    (Format::OneOf("012"), &[263, 301, 427, 468, 573, 589, 590, 729, 775, 837, 843, 891]),
+    (Format::OneOf("0123"), &[321, 537, 724, 836, 842, 919]),
     (Format::OneOf("01234"), &[559]),
     (Format::OneOf("012345"), &[560]),
     (Format::OneOf("0123456"), &[81, 98, 340, 388]),
@@ -284,7 +291,7 @@ static FORMATS: [Format; 957] = by_tag(&[
     (Format::OneOf("0123456789"), &[63]),
     (Format::OneOf("012346789ABCDE"), &[39]),
     (Format::OneOf("03456789ABCDEFGHI"), &[150]),
-    (Format::OneOf("12"), &[434, 668, 838, 844]),
+    (Format::OneOf("12"), &[434, 668, 731, 838, 844]),
     (Format::OneOf("123"), &[21, 338, 339, 442, 544, 847, 851]),
     (Format::OneOf("1234"), &[29, 298, 549, 582, 788, 840, 846]),
     (Format::OneOf("123456"), &[13]),
@@ -325,6 +332,10 @@ static FORMATS: [Format; 957] = by_tag(&[
     (Format::WordOf("1 2 3 4 5 99"), &[660]),
     (Format::WordOf("1 2 3 4 99"), &[865]),
     (Format::WordOf("1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 99"), &[871]),
+    (Format::WordOf("0 1 2 3 4 99"), &[728]),
+    (Format::WordOf("ITD RTH ETH"), &[716]),
+    (Format::WordOf("TQ IAS IES FIN SOD EX AS TX TA PIT TRF ETR ALC PA ASF DLV TOT XM SPL"), &[703]),
+    (Format::WordOf("FMTM IMTM TVAR SMTM PREM CRES CASH VADJ"), &[707]),
     (Format::WordOf("1 2 99"), &[875]),
     (Format::WordOf("1 99"), &[567]),
     (Format::WordOf("UTF-8 EUC-JP Shift_JIS ISO-2022-JP"), &[347]),

@@ -69,7 +69,8 @@ pub fn kit(version: Version) -> &'static Stock {
 }
 
 /// Fields beyond the standard's, which are sent only to a client that asks for them with FullTerms(5048).
-pub const FULL_TERMS: [u32; 10] = [1148, 1149, 1205, 1206, 1208, 5049, 5050, 5051, 5052, 5053];
+pub const FULL_TERMS: [u32; 13] =
+    [1148, 1149, 1205, 1206, 1208, 5049, 5050, 5051, 5052, 5053, 5060, 5061, 5062];
 
 /// Checks a message by the stock dictionary and by that of our broker kit. Only the latter has the
 /// user-defined types, which begin with U, and the full terms.

@@ -44,6 +44,9 @@ pub(crate) fn answer(
             let (markets, next_instrument) = page(known.starting_at(first), MAX_MARKETS, market);
             connection.send(now, &Markets { message_number, next_instrument, markets });
         }
+        DefinitionsRequest::Contracts(first) => {
+            connection.send(now, &super::contracts::terms(message_number, first, known));
+        }
         DefinitionsRequest::Phases(true) => {
             known.iter().for_each(|found| report_phase(connection, now, found, None));
         }

@@ -4,6 +4,7 @@
 //! exchange after the client's next logon. By then the client knows that the request went unanswered, and may
 //! have resent it.
 
+mod contracts;
 mod ledger;
 pub(crate) mod markets;
 mod orders;
@@ -11,6 +12,7 @@ mod orders;
 use super::connection::BinaryConnection;
 use crate::fix::reports::is_unreported;
 use sbe::Text;
+use wire::contracts::ContractEvent;
 use wire::{Attachments, ClOrdId, Event, FrameError, Nanos};
 
 /// Sends the report of an event, if it has one.
@@ -26,7 +28,12 @@ pub(crate) fn report(
         ledger::report_transfers(connection, now, event.header(), transfers);
         return Ok(());
     }
-    let Some(data) = event.base_data()? else { return Ok(()) };
+    let Some(data) = event.base_data()? else {
+        if let Some(ContractEvent::PositionSettled(settled)) = event.contract() {
+            connection.send(now, &contracts::settlement(event.header(), settled));
+        }
+        return Ok(());
+    };
     if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
         orders::report(connection, now, event, &data);
     }

@@ -1,7 +1,7 @@
 //! Encodes order events as ExecutionReport, RequestRejected, MassCancelReport, QuoteReport and AccountReport
 //! messages, preceded by OrderCondition, OrderDetails or ProtectionNotice where needed.
 
-use super::text;
+use super::{contracts, text};
 use crate::binary::connection::BinaryConnection;
 use crate::binary::details;
 use sbe::Text;
@@ -33,7 +33,12 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
             details::of_report(report.report, attached)
                 .iter()
                 .for_each(|details| connection.send(now, details));
+            if report.terms.instrument.is_contract() {
+                contracts::precede_report(connection, now, report.report, attached);
+            }
         }
+        connection.send(now, &report);
+    } else if let Some(report) = contracts::positions(event) {
         connection.send(now, &report);
     } else if let Some(report) = account(event, data) {
         connection.send(now, &report);
@@ -120,7 +125,7 @@ fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {
 
 /// For a drop copy, returns the original event's number and session. Otherwise returns the event's own number
 /// and session 0.
-fn origin(header: &EventHeader) -> (Outbound, SessionId) {
+pub(super) fn origin(header: &EventHeader) -> (Outbound, SessionId) {
     header.copied().unwrap_or((header.outbound, SessionId(0)))
 }
 

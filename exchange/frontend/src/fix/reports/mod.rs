@@ -1,5 +1,5 @@
 //! Encodes events as FIX messages: ExecutionReport (8), OrderCancelReject (9), OrderMassCancelReport (r),
-//! MassQuoteAcknowledgement (b) and LedgerReport (UX).
+//! MassQuoteAcknowledgement (b), PositionReport (AP) and LedgerReport (UX).
 //!
 //! A report is built only from its event and reference data, and its ExecID derives from the log. Gateways
 //! therefore store no orders, and any gateway can rebuild a report with the same ExecID.
@@ -8,6 +8,7 @@ mod attributes;
 mod codes;
 mod dialect;
 mod ledger;
+mod positions;
 mod quotes;
 mod reference_data;
 mod rejections;
@@ -24,7 +25,7 @@ use rustc_hash::FxBuildHasher;
 use wire::attachment::TooOld;
 use wire::attachment::{Amount, ShortSale};
 use wire::command::{OperatorAction, OrderType, PostOnly, Side, Terms};
-use wire::contracts::{PositionShrank, rejection_text};
+use wire::contracts::{ContractEvent, PositionShrank, rejection_text};
 use wire::event::{
     CancelReason, CancelRejected, Cancelled, EventData, EventHeader, Filled, MassCancelRejected,
     MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Replaced, TradeSide,
@@ -38,6 +39,7 @@ use wire::{
 
 pub(crate) use codes::overload_text;
 use dialect::{Dialect, ReportKind};
+pub(crate) use positions::report_positions;
 pub(crate) use reference_data::{answer, max_response_messages, report_phase};
 pub(crate) use rejections::{
     GatewayReportId, reject_cancel, reject_mass_cancel, reject_order, reject_query, rejected_order,
@@ -67,11 +69,38 @@ pub(crate) fn report<O: Outbox>(
     event: &Event<'_>,
     context: ReportContext<'_>,
 ) -> Result<bool, FrameError> {
-    let (extension, attached) = (event.extension(), event.attachments());
-    let Some(data) = event.base_data()? else { return Ok(false) };
+    let report = Report::of(event, context, Dialect::of(fix));
+    let Some(data) = event.base_data()? else {
+        let Some(ContractEvent::PositionSettled(settled)) = event.contract() else { return Ok(false) };
+        report.settlement(fix, now, settled);
+        return Ok(true);
+    };
     let Some(data) = data.normalized().filter(|_| !is_unreported(event)) else { return Ok(false) };
-    let report = Report { header: event.header(), extension, attached, context, dialect: Dialect::of(fix) };
+    if let Some(contract) = traded_contract(&data).filter(|id| context.instruments.notation(*id).is_none()) {
+        report.removed_contract(fix, now, contract);
+        return Ok(true);
+    }
     Ok(report.send(fix, now, &data))
+}
+
+/// The contract whose prices and quantities the event reports, if any.
+#[inline]
+fn traded_contract(data: &EventData<'_>) -> Option<InstrumentId> {
+    let instrument = match data {
+        EventData::Accepted(body) => body.order.terms.instrument,
+        EventData::Filled(body) => body.order.terms.instrument,
+        EventData::Cancelled(body) => body.order.terms.instrument,
+        EventData::Replaced(body) => body.order.terms.instrument,
+        EventData::Restated(body) => body.order.terms.instrument,
+        EventData::StatusReported(body) => body.order.terms.instrument,
+        EventData::MassStatusReported(body) => body.order.terms.instrument,
+        EventData::DoneReported(body) => body.instrument,
+        EventData::Rejected(body) if body.reason != RejectReason::UnknownInstrument => {
+            body.order.terms.instrument
+        }
+        _ => return None,
+    };
+    instrument.is_contract().then_some(instrument)
 }
 
 /// Whether an event is suppressed in both protocols, although events of its kind are normally reported.
@@ -89,7 +118,18 @@ pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
         || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
 }
 
-impl Report<'_> {
+impl<'a> Report<'a> {
+    #[inline]
+    fn of(event: &Event<'a>, context: ReportContext<'a>, dialect: Dialect) -> Self {
+        Self {
+            header: event.header(),
+            extension: event.extension(),
+            attached: event.attachments(),
+            context,
+            dialect,
+        }
+    }
+
     /// Sends a message, adding the routing and other fields echoed from the request or order.
     #[inline]
     fn write<O: Outbox>(
@@ -326,13 +366,20 @@ impl Report<'_> {
     /// Writes the fields that identify a drop copy. Must be called first, because OnBehalfOfCompID (115) is a
     /// header field.
     fn copy(&self, f: &mut Fields<'_>) {
+        if self.header.copied().is_some() {
+            self.copied_session(f);
+            self.dialect.write_copy(f);
+        }
+    }
+
+    /// Writes OnBehalfOfCompID (115) in a drop copy. Only ExecutionReports have a second field that marks a copy.
+    fn copied_session(&self, f: &mut Fields<'_>) {
         if let Some((_, session)) = self.header.copied() {
             match self.context.comp_ids.get(&session) {
                 Some(comp_id) => f.str(tags::ON_BEHALF_OF_COMP_ID, comp_id),
                 // An API key has no CompID.
                 None => f.str(tags::ON_BEHALF_OF_COMP_ID, &session.to_string()),
             };
-            self.dialect.write_copy(f);
         }
     }
 

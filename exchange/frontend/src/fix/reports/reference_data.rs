@@ -3,11 +3,13 @@
 
 use super::dialect::Dialect;
 use super::{GatewayReportId, NO_SYMBOL};
+use crate::exchange::contracts::ListedContract;
 use crate::exchange::reference_data::{Instrument, Instruments};
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 use fix::tags::{self, msg_type};
-use fix::{Fields, Outbox, Session, decimal};
+use fix::{Fields, Outbox, Session, decimal, timestamp};
 use wire::auction::{CallReason, Corridor};
+use wire::contracts::{Contract, ContractState};
 use wire::market::TickBand;
 use wire::terms::{Phase, Purpose};
 use wire::{ClOrdId, Nanos, Price, Symbol};
@@ -17,6 +19,8 @@ const INSTRUMENTS_PER_LIST: usize = 100;
 /// The maximum number of instruments per SecurityList (y) that includes tick tables. This keeps the message
 /// under 16 KiB, the limit of many FIX engines.
 const TABLES_PER_LIST: usize = 10;
+/// The maximum number of instruments per SecurityList (y) that includes contracts, whose descriptions are long.
+const CONTRACTS_PER_LIST: usize = 5;
 
 /// SecurityRequestResult (560).
 #[derive(Clone, Copy)]
@@ -26,9 +30,11 @@ enum RequestResult {
     NoneFound = 2,
 }
 
-/// An upper bound on the messages in one reference data response: one per instrument.
-pub(crate) fn max_response_messages(instruments: &Instruments) -> usize {
-    instruments.iter().len().max(1)
+/// An upper bound on the messages in the response to `request`.
+pub(crate) fn max_response_messages(request: &ReferenceDataRequest, instruments: &Instruments) -> usize {
+    let count =
+        if request.instruments == InstrumentFilter::All { instruments.iter().len().max(1) } else { 1 };
+    if request.topic == Topic::Securities { count.div_ceil(CONTRACTS_PER_LIST) } else { count }
 }
 
 /// Answers a request for reference data.
@@ -45,8 +51,8 @@ pub(crate) fn answer<O: Outbox>(
         InstrumentFilter::Unknown(_) | InstrumentFilter::Unsupported => Vec::new(),
     };
     match request.topic {
-        Topic::Securities => securities(fix, now, id, request, &found),
-        Topic::Definition => definitions(fix, now, id, request, &found),
+        Topic::Securities => securities(fix, now, id, request, &found, instruments),
+        Topic::Definition => definitions(fix, now, id, request, &found, instruments),
         Topic::Phase(SubscriptionType::Unsubscribe) => {}
         Topic::Phase(_) => {
             for instrument in found {
@@ -62,6 +68,7 @@ fn securities<O: Outbox>(
     id: &GatewayReportId,
     request: &ReferenceDataRequest,
     found: &[&Instrument],
+    known: &Instruments,
 ) {
     let result = match request.instruments {
         InstrumentFilter::Unsupported => RequestResult::Unsupported,
@@ -74,6 +81,9 @@ fn securities<O: Outbox>(
     let mut rest = found;
     loop {
         let (part, behind) = rest.split_at(rest.len().min(most));
+        let has_contracts =
+            part.len() > CONTRACTS_PER_LIST && part.iter().any(|found| found.id.is_contract());
+        let (part, behind) = if has_contracts { rest.split_at(CONTRACTS_PER_LIST) } else { (part, behind) };
         fix.send(now, msg_type::SECURITY_LIST, |f| {
             f.bytes(tags::SECURITY_REQ_ID, request.id.text().as_bytes());
             id.write(f, tags::SECURITY_RESPONSE_ID);
@@ -84,9 +94,10 @@ fn securities<O: Outbox>(
                 f.u64(tags::NO_RELATED_SYM, part.len() as u64);
             }
             for instrument in part {
-                specification(f, instrument);
+                let listed = known.contract(instrument.id);
+                specification(f, instrument, listed);
                 f.decimal(tags::ROUND_LOT, instrument.market.lot.0, instrument.decimals.qty);
-                terms(f, instrument, request);
+                terms(f, instrument, listed, request);
             }
         });
         if behind.is_empty() {
@@ -102,6 +113,7 @@ fn definitions<O: Outbox>(
     id: &GatewayReportId,
     request: &ReferenceDataRequest,
     found: &[&Instrument],
+    known: &Instruments,
 ) {
     let dialect = Dialect::of(fix);
     let is_list = request.instruments == InstrumentFilter::All;
@@ -137,8 +149,9 @@ fn definitions<O: Outbox>(
     for instrument in found {
         send(&|f| {
             dialect.write_definition(f, is_list, found.len() as u64, instrument);
-            specification(f, instrument);
-            terms(f, instrument, request);
+            let listed = known.contract(instrument.id);
+            specification(f, instrument, listed);
+            terms(f, instrument, listed, request);
         });
     }
 }
@@ -148,9 +161,11 @@ fn symbol_or_none(symbol: &Symbol) -> &[u8] {
 }
 
 /// Writes an instrument's symbol, description and currency, in the standard's field order.
-fn specification(f: &mut Fields<'_>, instrument: &Instrument) {
+fn specification(f: &mut Fields<'_>, instrument: &Instrument, listed: Option<&ListedContract>) {
     f.bytes(tags::SYMBOL, instrument.symbol.as_bytes());
-    if instrument.purpose == Purpose::Testing {
+    if let Some(listed) = listed {
+        f.str(tags::SECURITY_DESC, &listed.description);
+    } else if instrument.purpose == Purpose::Testing {
         f.str(tags::SECURITY_DESC, "test symbol");
     }
     if let Some(currency) = instrument.currency {
@@ -158,10 +173,15 @@ fn specification(f: &mut Fields<'_>, instrument: &Instrument) {
     }
 }
 
-/// Writes an instrument's tick table and price limits. FIX has no fields for these before 5.0, so the tick
-/// table goes into Text (58). The non-standard fields are sent only on request, because the client's
+/// Writes an instrument's tick table and price limits, and a contract's terms. FIX has no fields for these before 5.0,
+/// so the tick table and the contract's terms go into Text (58). The non-standard fields are sent only on request, because the client's
 /// dictionary may lack them.
-fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataRequest) {
+fn terms(
+    f: &mut Fields<'_>,
+    instrument: &Instrument,
+    listed: Option<&ListedContract>,
+    request: &ReferenceDataRequest,
+) {
     let (Instrument { market, bands, controls, .. }, decimals) = (instrument, instrument.decimals.price);
     let mut text = Vec::new();
     for &TickBand { from, tick } in market.ticks() {
@@ -171,6 +191,18 @@ fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataReq
             text.extend_from_slice(b" from ");
             decimal::write_scaled(&mut text, from.0, decimals);
         }
+    }
+    let contract = listed.map(|listed| listed.contract);
+    let final_price = contract.filter(|it| it.state >= ContractState::Settling).map(|it| it.final_price);
+    if let Some(Contract { cap, expiry, .. }) = contract {
+        text.extend_from_slice(b"; cap ");
+        decimal::write_scaled(&mut text, cap.0, decimals);
+        text.extend_from_slice(b"; expiry ");
+        timestamp::write(&mut text, expiry);
+    }
+    if let Some(price) = final_price {
+        text.extend_from_slice(b"; final price ");
+        decimal::write_scaled(&mut text, price.0, decimals);
     }
     f.bytes(tags::TEXT, &text);
     if !request.wants_full_terms {
@@ -190,6 +222,13 @@ fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataReq
         if value != 0 {
             f.decimal(tag, value, decimals);
         }
+    }
+    if let Some(Contract { cap, expiry, .. }) = contract {
+        f.decimal(tags::CONTRACT_CAP, cap.0, decimals);
+        f.timestamp(tags::CONTRACT_EXPIRY, expiry);
+    }
+    if let Some(price) = final_price {
+        f.decimal(tags::FINAL_PRICE, price.0, decimals);
     }
     f.u64(tags::NO_TICK_RULES, market.ticks().len() as u64);
     for &TickBand { from, tick } in market.ticks() {

@@ -106,6 +106,7 @@ pub(super) fn add_strings(message: &Message<'_>, to: &mut AttachmentBuffer) {
         b"F" | b"G" => &[tags::CL_ORD_ID, tags::ORIG_CL_ORD_ID],
         b"H" => &[tags::CL_ORD_ID, tags::ORD_STATUS_REQ_ID],
         b"AF" => &[tags::MASS_STATUS_REQ_ID],
+        b"AN" => &[tags::POS_REQ_ID],
         b"UA" => &[tags::LEDGER_REQ_ID, tags::LEDGER_ACCOUNT],
         b"UT" | b"UR" | b"UL" => &[tags::LEDGER_REQ_ID, tags::HOLD_ID],
         _ => &[],

@@ -11,6 +11,7 @@ mod fast_path;
 mod ledger;
 mod mass;
 mod order;
+mod positions;
 mod quotes;
 mod reference_data;
 
@@ -304,7 +305,8 @@ pub(crate) fn read(
     let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
     let has_attachments = instruments.rules.has_attachments();
-    if has_attachments && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"i" | b"Z")
+    if has_attachments
+        && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"AN" | b"i" | b"Z")
     {
         attachments::read(message, version, attached)?;
     }
@@ -379,6 +381,8 @@ pub(crate) fn read(
         }
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),
+        b"AN" => positions::read(message, session, client_seq, instruments.rules, attached)
+            .map(Request::MassStatus),
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
         b"c" => reference_data::definition(message, instruments).map(Request::ReferenceData),
         b"g" => reference_data::phase(message, instruments).map(Request::ReferenceData),

@@ -28,6 +28,8 @@ pub(crate) enum DefinitionsRequest {
     Numbers(InstrumentId),
     /// Requests tick tables, price bands and corridors, starting at this instrument.
     Markets(InstrumentId),
+    /// Requests the terms of contracts, starting at this one.
+    Contracts(InstrumentId),
     /// Subscribes to trading phase changes (true) or unsubscribes (false).
     Phases(bool),
 }

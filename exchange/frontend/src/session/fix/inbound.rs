@@ -334,7 +334,7 @@ impl ClientSessions {
         index: usize,
         request: &ReferenceDataRequest,
     ) {
-        let messages = reports::max_response_messages(&self.exchange.instruments);
+        let messages = reports::max_response_messages(request, &self.exchange.instruments);
         if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
             let text = "answers to earlier requests of this kind are still in flight: retry in a moment";
             return self.business_reject(now, index, request.id, 0, text);

@@ -184,8 +184,11 @@ impl FixSession {
         is_uncertain: bool,
         context: ReportContext<'_>,
     ) -> Result<(), FrameError> {
-        if is_for_fix(event)
-            && !event.base_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
+        if !is_for_fix(event) {
+            self.write_for_event(is_uncertain, |session| {
+                reports::report_positions(session, now, event, context)
+            });
+        } else if !event.base_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
             && self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?
         {
             let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };
@@ -213,8 +216,11 @@ impl FixSession {
     }
 }
 
-/// Whether the event can be reported over FIX. Account holdings and compact events (several transfers in one
-/// event) only answer binary requests. In FIX, all transfers of a compact event would share one ExecID.
+/// Whether the event can be a FIX report, which is one message that a recall can rebuild.
+///
+/// Compact events (several transfers in one event) only answer binary requests. In FIX, all their transfers would share
+/// one ExecID. An account's holdings take several messages, which therefore count as the gateway's own, like reference
+/// data: a client that misses them asks again.
 fn is_for_fix(event: &Event<'_>) -> bool {
     event.header().kind != wire::event::compact::KIND
         && event.attachments().get(AttachmentKind::FirstHolding).is_none()

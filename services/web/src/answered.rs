@@ -54,7 +54,7 @@ impl KnownOrder {
             AveragePrice::Of(notional) => average_price(*notional, report.filled, self.decimals.price),
         });
         self.json.status = Status::from(report.status);
-        self.json.cancel_reason = report.cancel_reason.map(Into::into);
+        self.json.set_cancel_reason(report.cancel_reason);
     }
 }
 

@@ -87,13 +87,13 @@ impl Record for AuditRecord {
 
 impl ExchangeState {
     /// Adds what an event says about an operator's command to the audit trail.
-    pub(crate) fn record_audit(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+    pub(crate) fn record_audit(&mut self, event: &Event<'_>, data: Option<&EventData<'_>>) {
         let (header, attached) = (event.header(), event.attachments());
         let (receipt, echo) = (attached.value::<Receipt>(), Echo::of(attached));
         let (effect, reported) = match (describe_event(event, self), data) {
             (Some(described), _) => described,
             (None, _) if receipt.is_none() && echo.is_none() => return,
-            (None, EventData::AdministrationRefused(body)) => {
+            (None, Some(EventData::AdministrationRefused(body))) => {
                 (refusal(body.reason), OperatorAction::default())
             }
             (None, _) => (String::new(), OperatorAction::default()),

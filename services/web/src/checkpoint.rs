@@ -64,6 +64,7 @@ impl Persist for LogKey {
             Self::FurtherEntries(participant) => (15_u8, participant).save(to),
             Self::AccountChanges(participant) => (16_u8, participant).save(to),
             Self::AccountMetadata(participant) => (17_u8, participant).save(to),
+            Self::Positions(participant) => (18_u8, participant).save(to),
         }
     }
 
@@ -87,6 +88,7 @@ impl Persist for LogKey {
             15 => Self::FurtherEntries(from.read()?),
             16 => Self::AccountChanges(from.read()?),
             17 => Self::AccountMetadata(from.read()?),
+            18 => Self::Positions(from.read()?),
             _ => return Err(wrong),
         })
     }
@@ -207,6 +209,8 @@ impl ExchangeState {
         self.ledger.turnover.save(to);
         if self.rules.extends_web_checkpoints() {
             self.wallet.value_dates.save(to);
+            self.ledger.contracts.save(to);
+            self.positions.save(to);
         }
     }
 
@@ -268,6 +272,7 @@ impl ExchangeState {
             if self.sessions_with_orders.as_ref().map_or_else(may_have_traded, |used| used.contains(&session))
             {
                 logs.extend([LogKey::Orders, LogKey::Executions].map(|log| log(Owner::Participant(owner))));
+                logs.extend((!ledger.contracts.all().is_empty()).then_some(LogKey::Positions(owner)));
             }
         }
         let accounts = ledger.money.keys().map(|key| key.0).chain(ledger.shares.keys().map(|key| key.0));
@@ -367,7 +372,7 @@ impl ExchangeState {
             (self.attributes, self.ledger.deposited_shares, self.ledger.turnover) = from.read()?;
         }
         if !from.is_empty() {
-            self.wallet.value_dates = from.read()?;
+            (self.wallet.value_dates, self.ledger.contracts, self.positions) = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =
@@ -384,6 +389,9 @@ impl ExchangeState {
             self.wallet.upgrade(&mut self.history).context("its postings cannot be converted")?;
         }
         self.mark_lacking(is_released, &new_participants);
+        // Where a symbol was reused, the newer instrument comes later and replaces the older one.
+        self.symbols
+            .extend(self.orders.instruments().map(|known| (known.terms.symbol, known.terms.instrument)));
         for order in self.orders.open() {
             self.by_session.insert((order.session, order.view.order));
             self.by_account.insert((order.view.account, order.view.order));

@@ -84,10 +84,12 @@ impl SinceRules7 {
 }
 
 impl Directory {
-    fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<()> {
+    /// `data` is `None` for an event about a contract.
+    fn apply(&mut self, event: &Event<'_>, data: Option<&EventData<'_>>) -> Option<()> {
         let unrestricted = Rights { limits: RiskLimits::default(), permission: Permission::Trade };
         let (attached, now, added) = (event.attachments(), event.header().timestamp, &mut self.rules_7);
         attached.value().and_then(|Approval { id, .. }| added.proposals.remove(&id));
+        let data = data?;
         match data {
             EventData::RulesActivated(body) => added.rules = body.rules.0,
             EventData::ParticipantDefined(body) => {
@@ -147,9 +149,16 @@ impl ExchangeState {
     /// Updates the directory and, if an operator caused the event, the audit trail. The rest of the state
     /// must have applied the event already.
     pub(crate) fn record_administration(&mut self, event: &Event<'_>) {
-        let Ok(data) = event.data() else { return };
-        self.directory.apply(event, &data);
-        self.record_audit(event, &data);
+        let data = event.data().ok();
+        if data.is_none() && event.contract().is_none() {
+            return;
+        }
+        self.directory.apply(event, data.as_ref());
+        self.record_audit(event, data.as_ref());
+        if let Some(EventData::DayEnded(_)) = data {
+            // The engine has just removed the settled contracts, and with them the accounts' limits in them.
+            self.directory.rights.retain(|(_, id), _| !self.ledger.contracts.is_removed(*id));
+        }
     }
 }
 

@@ -10,7 +10,8 @@ use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::attributes::{OrderAttributes, ValueType};
+use wire::attributes::{OrderAttributes, REDUCE_ONLY, ValueType};
+use wire::contracts::PositionShrank;
 use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
@@ -172,7 +173,7 @@ named_values!(
         Requested = "requested",
         /// It was immediate-or-cancel, and this is what remained.
         ImmediateRemainder = "immediateRemainder",
-        /// It was a market order, and found no more counterparties.
+        /// It was a market order, and found no more counterparties; or see `cancelText`.
         NoLiquidity = "noLiquidity",
         /// It was fill-or-kill, and could not be filled completely.
         FillOrKill = "fillOrKill",
@@ -284,6 +285,9 @@ pub(crate) struct Order {
     /// Why the order was cancelled or has expired. Absent for other orders.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cancel_reason: Option<CancelReason>,
+    /// Present if a reduce-only order was cancelled because its position had become too small.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cancel_text: Option<&'static str>,
     /// The trading account's name or number.
     pub(crate) account: Option<String>,
 }
@@ -345,6 +349,16 @@ impl Order {
         matches!(self.status, Status::Cancelled | Status::Expired) && self.cancel_reason.is_none()
     }
 
+    pub(crate) fn set_cancel_reason(&mut self, reason: Option<wire::event::CancelReason>) {
+        // Neither history records nor all reports have the engine's mark. A reduce-only limit order has no other way
+        // to end with this reason.
+        let has_shrunk = reason == Some(PositionShrank::REASON)
+            && self.order_type == OrderType::Limit
+            && self.attributes.values.get(REDUCE_ONLY) == Some(1);
+        (self.cancel_reason, self.cancel_text) =
+            (reason.map(Into::into), has_shrunk.then_some(PositionShrank::TEXT));
+    }
+
     /// An order that is about to be entered.
     pub(crate) fn requested(
         order: AttributedTerms,
@@ -403,10 +417,12 @@ impl Order {
             remaining_quantity: decimals.qty_text(view.leaves),
             average_price: average,
             status: view.status.into(),
-            cancel_reason: crate::history::cancel_reason_of(view).map(Into::into),
+            cancel_reason: None,
+            cancel_text: None,
             account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
         };
         order.set_prices(attributed, decimals);
+        order.set_cancel_reason(crate::history::cancel_reason_of(view));
         order
     }
 }
@@ -490,6 +506,8 @@ pub(crate) enum MovementType {
     Correction,
     /// Transferred from or to another account.
     Transfer,
+    /// Paid for a position in a contract at its final price.
+    Settlement,
 }
 
 /// A change of an account's money or shares.
@@ -516,6 +534,9 @@ pub(crate) struct Movement {
     pub(crate) balance: String,
     /// The id of the trade that caused the movement, if any.
     pub(crate) trade_id: Option<String>,
+    /// The contract of a settlement. Absent for other types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) symbol: Option<String>,
 }
 
 impl Movement {
@@ -539,11 +560,13 @@ impl Movement {
                 MovementKind::Fee => MovementType::Fee,
                 MovementKind::Correction => MovementType::Correction,
                 MovementKind::Transfer => MovementType::Transfer,
+                MovementKind::Settlement => MovementType::Settlement,
             },
             asset,
             amount: amount(movement.amount, decimals),
             balance: amount(movement.balance, decimals),
             trade_id: (trade != wire::TradeId(0)).then(|| trade.to_string()),
+            symbol: contract_symbol(state, movement.settled),
         }
     }
 }
@@ -662,6 +685,11 @@ pub(crate) fn names(state: &ExchangeState, instrument: InstrumentId) -> (String,
         || (instrument.to_string(), Decimals::default()),
         |it| ({ it.terms.symbol }.to_string(), Decimals::of(&it.terms)),
     )
+}
+
+/// The symbol of a contract, or `None` for any other id.
+pub(crate) fn contract_symbol(state: &ExchangeState, id: InstrumentId) -> Option<String> {
+    id.is_contract().then(|| names(state, id).0)
 }
 
 /// An order's average price, with two more decimals than prices have.

@@ -1,13 +1,15 @@
 //! Account balances and positions, derived from the events. The arithmetic must match the engine's, and
 //! follows the rulebook (docs/internals/matching.md, section 7).
 
+use crate::contracts::{Contracts, PositionKey};
 use crate::history::{AccountMovement, MovementKind};
 use crate::markets::Markets;
 use crate::turnover::Turnover;
 use orders::{Instrument, OrderManager, RestingOrder};
 use std::collections::{BTreeMap, BTreeSet};
+use wire::contracts::{ContractEvent, PositionChange};
 use wire::event::{Event, EventData, Filled, HoldResolved, MoneyTransferred, TradeSide};
-use wire::market::{Balances, HouseFees};
+use wire::market::{Balances, Fees, HouseFees};
 use wire::terms::{Checks, InstrumentTerms, Side, Transfer, TransferMode};
 use wire::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, SessionId,
@@ -54,6 +56,9 @@ pub struct Ledger {
     /// Per instrument: the net deposits of its shares.
     pub(crate) deposited_shares: BTreeMap<InstrumentId, i128>,
     pub(crate) turnover: Turnover,
+    pub(crate) contracts: Contracts,
+    /// The contract whose pool has paid or received money in the last event.
+    pub(crate) changed_pool: Option<InstrumentId>,
 }
 
 /// The figures from which one side of a trade is booked.
@@ -70,9 +75,15 @@ struct Cause {
     at: Nanos,
     kind: MovementKind,
     trade: TradeId,
+    /// The contract that is settled; 0 for other kinds.
+    settled: InstrumentId,
 }
 
 impl Cause {
+    const fn new(at: Nanos, kind: MovementKind, trade: TradeId) -> Self {
+        Self { at, kind, trade, settled: InstrumentId(0) }
+    }
+
     /// Builds the record of a balance change, or `None` if `amount` is zero.
     fn movement(
         self,
@@ -82,14 +93,15 @@ impl Cause {
         amount: i128,
         balance: i128,
     ) -> Option<AccountMovement> {
-        let (Self { at, kind, trade }, reserved) = (self, [0; 5]);
+        let Self { at, kind, trade, settled } = self;
         (amount != 0).then_some(AccountMovement {
             at,
             account,
             instrument,
             currency,
             kind,
-            reserved,
+            settled,
+            reserved: 0,
             amount,
             balance,
             trade,
@@ -103,13 +115,14 @@ impl Ledger {
         let header = event.header();
         self.movements.clear();
         self.settlements.clear();
+        self.changed_pool = None;
         if let Some(transfers) = event.compact_transfers() {
             return transfers.iter().for_each(|(body, _)| self.transfer(header.timestamp, &body));
         }
-        let Ok(data) = event.data() else { return };
         if header.copied().is_some() {
             return;
         }
+        let Ok(data) = event.data() else { return self.apply_contract_event(event) };
         let at = header.timestamp;
         self.markets.apply(event, &data, || self.owners.get(&{ header.session }).copied(), orders);
         if let EventData::MoneyMoved(body) = data {
@@ -126,13 +139,14 @@ impl Ledger {
                 Transfer::Deposit => MovementKind::Deposit,
                 Transfer::Withdrawal => MovementKind::Withdrawal,
             };
-            Cause { at, kind, trade: TradeId(0) }
+            Cause::new(at, kind, TradeId(0))
         };
         match data {
             EventData::CurrencyDefined(body) => {
                 let currency = Currency { code: body.code, decimals: body.decimals };
                 self.currencies.insert(body.currency, currency);
             }
+            EventData::InstrumentDefined(body) => self.contracts.define(body.terms, event.attachments()),
             EventData::AccountDefined(body) => {
                 self.accounts.insert(body.account, body.participant);
                 self.by_owner.insert((body.participant, body.account));
@@ -172,7 +186,7 @@ impl Ledger {
             EventData::Filled(body) => {
                 let terms = body.order.terms;
                 if let Some(instrument) = orders.instrument(terms.instrument) {
-                    self.fill(at, instrument, terms.side, body);
+                    self.fill(event, instrument, terms.side, body);
                 }
             }
             EventData::TradeBusted(body) => {
@@ -183,10 +197,41 @@ impl Ledger {
         }
     }
 
+    fn apply_contract_event(&mut self, event: &Event<'_>) {
+        match event.contract() {
+            Some(ContractEvent::ContractChanged(body)) => {
+                self.contracts.change(body);
+                if self.contracts.is_removed(body.instrument) {
+                    self.markets.remove(body.instrument);
+                }
+            }
+            Some(ContractEvent::PositionSettled(body)) => {
+                let cause = Cause::new(event.header().timestamp, MovementKind::Settlement, TradeId(0));
+                let cause = Cause { settled: body.instrument, ..cause };
+                self.pay_from_pool(cause, (body.account, body.instrument), body.paid, body.pool);
+            }
+            _ => {}
+        }
+    }
+
+    /// Books what a contract's pool has paid for a position, which is negative if the account has paid.
+    fn pay_from_pool(&mut self, cause: Cause, (account, id): PositionKey, paid: Money, pool: Money) {
+        if let Some(currency) = self.contracts.set_pool(id, pool) {
+            self.changed_pool = Some(id);
+            self.move_money(cause, account, currency, paid.0);
+        }
+    }
+
+    fn charge_fee(&mut self, cause: Cause, account: AccountId, currency: CurrencyId, fee: i128) {
+        let kind = if cause.kind == MovementKind::Trade { MovementKind::Fee } else { cause.kind };
+        self.move_money(Cause { kind, ..cause }, account, currency, -fee);
+        self.house.entry(currency).or_default().1 += fee;
+    }
+
     /// Applies one side of a transfer to a configured account. Other accounts are ignored.
     fn receive(&mut self, at: Nanos, account: AccountId, currency: CurrencyId, amount: Money) {
         if self.accounts.contains_key(&account) {
-            let cause = Cause { at, kind: MovementKind::Transfer, trade: TradeId(0) };
+            let cause = Cause::new(at, MovementKind::Transfer, TradeId(0));
             self.move_money(cause, account, currency, amount.0);
         }
     }
@@ -260,10 +305,17 @@ impl Ledger {
         self.movements.extend(cause.movement(account, CurrencyId(0), instrument, amount, balance));
     }
 
-    fn fill(&mut self, at: Nanos, instrument: &Instrument, side: Side, body: &Filled) {
+    fn fill(&mut self, event: &Event<'_>, instrument: &Instrument, side: Side, body: &Filled) {
         let (price, qty, account) = (body.last_price, body.last_qty, body.order.account);
-        let cause = Cause { at, kind: MovementKind::Trade, trade: body.trade };
-        self.book(cause, &instrument.terms, account, side, FillTerms { price, qty, fee: body.fee }, 1);
+        let (cause, terms) =
+            (Cause::new(event.header().timestamp, MovementKind::Trade, body.trade), &instrument.terms);
+        self.book(cause, terms, account, side, FillTerms { price, qty, fee: body.fee }, 1);
+        if { terms.instrument }.is_contract()
+            && let Some(PositionChange { paid, pool, .. }) = event.attachments().value()
+        {
+            self.pay_from_pool(cause, (account, terms.instrument), paid, pool);
+            self.charge_fee(cause, account, terms.currency, body.fee.0);
+        }
     }
 
     fn undo(&mut self, at: Nanos, trade_side: &TradeSide, price: Price, qty: Qty, orders: &OrderManager) {
@@ -272,7 +324,7 @@ impl Ledger {
             .and_then(|trade| trade.party(trade_side.side))
             .map_or(trade_side.fee, |party| party.fee);
         if let Some(instrument) = orders.instrument(trade_side.instrument) {
-            let cause = Cause { at, kind: MovementKind::Correction, trade: trade_side.trade };
+            let cause = Cause::new(at, MovementKind::Correction, trade_side.trade);
             self.book(
                 cause,
                 &instrument.terms,
@@ -300,7 +352,7 @@ impl Ledger {
         self.undo(at, trade_side, price, qty, orders);
         if let Some(instrument) = orders.instrument(trade_side.instrument) {
             self.book(
-                Cause { at, kind: MovementKind::Correction, trade },
+                Cause::new(at, MovementKind::Correction, trade),
                 &instrument.terms,
                 trade_side.account,
                 trade_side.side,
@@ -310,7 +362,8 @@ impl Ledger {
         }
     }
 
-    /// Books one side of a trade if `sign` is 1, or reverses it if `sign` is -1.
+    /// Books one side of a trade if `sign` is 1, or reverses it if `sign` is -1. In a contract, this only counts the
+    /// turnover.
     fn book(
         &mut self,
         cause: Cause,
@@ -326,7 +379,7 @@ impl Ledger {
             terms.currency,
             [trades, trades * value, fee.0].map(|figure| sign * figure),
         );
-        if terms.checks == Checks::None {
+        if terms.checks == Checks::None || { terms.instrument }.is_contract() {
             return;
         }
         let gains = if side == Side::Buy { sign } else { -sign };
@@ -336,9 +389,7 @@ impl Ledger {
         }
         if terms.checks == Checks::Funds {
             self.move_money(cause, account, terms.currency, -gains * value);
-            let kind = if cause.kind == MovementKind::Trade { MovementKind::Fee } else { cause.kind };
-            self.move_money(Cause { kind, ..cause }, account, terms.currency, -sign * fee.0);
-            self.house.entry(terms.currency).or_default().1 += sign * fee.0;
+            self.charge_fee(cause, account, terms.currency, sign * fee.0);
         }
     }
 
@@ -352,7 +403,11 @@ impl Ledger {
     /// The currency that an open order reserves, or `None` if it reserves shares.
     #[must_use]
     pub fn withheld_currency(&self, terms: &InstrumentTerms, side: Side) -> Option<CurrencyId> {
-        if side == Side::Buy { Some(terms.currency) } else { self.markets.base(terms.instrument) }
+        if Markets::reserves_fee(terms.instrument, side) {
+            Some(terms.currency)
+        } else {
+            self.markets.base(terms.instrument)
+        }
     }
 
     /// The decimals of an instrument's quote currency.
@@ -366,11 +421,25 @@ impl Ledger {
         i128::from(price.0) * i128::from(qty.0) * 10_i128.pow(finer)
     }
 
-    /// The amount reserved for an open order: money including the fee for a buy, and shares or the base asset
-    /// for a sell. It is 0 if the instrument has no funds check.
+    /// The factor that converts a contract's price × quantity into its currency's smallest unit.
+    pub(crate) fn scale(&self, terms: &InstrumentTerms) -> u64 {
+        // The engine lists no contract whose factor does not fit.
+        u64::try_from(self.value(terms, Price(1), Qty(1))).unwrap_or(u64::MAX)
+    }
+
+    /// The amount reserved for an open order that is not reduce-only: money including the fee for a buy or in a
+    /// contract, and shares or the base asset for a sell. It is 0 if the instrument has no funds check.
     #[must_use]
     pub fn needs(&self, terms: &InstrumentTerms, order: &RestingOrder) -> i128 {
         let leaves = order.view.leaves;
+        let rate = self.markets.reserved_rate(terms, order.view.order);
+        if let Some(listed) = self.contracts.get(terms.instrument) {
+            let (side, fees) = (order.view.terms.side, Fees { maker: rate, taker: rate });
+            return listed
+                .contract
+                .reservation(side, order.view.terms.price, leaves, self.scale(terms), fees)
+                .0;
+        }
         if terms.checks != Checks::Funds {
             return 0;
         }
@@ -378,7 +447,7 @@ impl Ledger {
             return self.base_amount(terms, leaves).map_or(leaves.0.into(), |(_, amount)| amount);
         }
         let value = self.value(terms, order.price, leaves);
-        value + value * self.markets.reserved_rate(terms, order.view.order) / 1_000_000
+        value + value * i128::from(rate) / 1_000_000
     }
 
     /// The accounts of the participant that owns a session: first the configured ones, then the client-opened

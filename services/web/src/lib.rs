@@ -14,6 +14,7 @@
 //! - `node`: the threads, their shared state (`app`), and the event handler
 //! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state that serves reads, and its
 //!   history
+//! - `contracts`: bounded contracts, their pools and the accounts' positions
 //! - `account_changes`: the history of accounts' statuses, limits and metadata
 //! - `corrections`: the effect of trade busts and corrections on that history
 //! - `commands`: applies the events of each command atomically
@@ -67,6 +68,7 @@ mod auction;
 mod audit;
 mod checkpoint;
 mod commands;
+mod contracts;
 mod corrections;
 mod deadlines;
 mod directory;

@@ -1,5 +1,6 @@
 //! The JSON representation of an instrument.
 
+use crate::contracts::ContractInfo;
 use crate::json::{Decimals, Phase, amount, price_limits};
 use crate::state::ExchangeState;
 use orders::Instrument;
@@ -81,6 +82,9 @@ pub(crate) struct Listing {
     pub(crate) minimum_value: Option<String>,
     /// Whether the instrument is delisted: it has no orders and stays closed.
     pub(crate) delisted: bool,
+    /// Present if the instrument is a contract.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) contract: Option<ContractInfo>,
 }
 
 impl Listing {
@@ -119,6 +123,11 @@ impl Listing {
             minimum_value: (market.minimum_value.0 != 0)
                 .then(|| amount(market.minimum_value.0, state.ledger.money_decimals(&instrument.terms))),
             delisted: market.is_delisted,
+            contract: state
+                .ledger
+                .contracts
+                .get(instrument.terms.instrument)
+                .map(|listed| ContractInfo::of(listed, state)),
         }
     }
 }

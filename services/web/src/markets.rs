@@ -18,12 +18,22 @@ pub(crate) struct Markets {
     /// The market terms of each instrument for which an event has carried them.
     terms: BTreeMap<InstrumentId, MarketTerms>,
     tiers: BTreeMap<ParticipantId, u8>,
-    /// The fee rate at which funds are reserved for each open buy order. An order without an entry uses the
+    /// The fee rate at which funds are reserved for each order that reserves a fee. An order without an entry uses the
     /// default: the higher of the maker and taker rates in the instrument's [`InstrumentTerms`].
     reserved_rates: BTreeMap<OrderId, i32>,
 }
 
 impl Markets {
+    /// Whether an order reserves money of the quote currency, and with it a fee.
+    pub(crate) fn reserves_fee(instrument: InstrumentId, side: Side) -> bool {
+        side == Side::Buy || instrument.is_contract()
+    }
+
+    /// Evicts the terms of a contract that was removed.
+    pub(crate) fn remove(&mut self, id: InstrumentId) {
+        self.terms.remove(&id);
+    }
+
     /// Applies an event that `orders` has not applied yet. `owner` is the participant of its session.
     pub(crate) fn apply(
         &mut self,
@@ -35,7 +45,9 @@ impl Markets {
         let usual_rate =
             |id| orders.instrument(id).map(|known| MarketTerms::of(&known.terms).fees(0).highest());
         match data {
-            EventData::Accepted(body) if body.order.terms.side == Side::Buy => {
+            EventData::Accepted(body)
+                if Self::reserves_fee(body.order.terms.instrument, body.order.terms.side) =>
+            {
                 let id = body.order.terms.instrument;
                 let Some(terms) = self.terms.get(&id) else { return };
                 let rate = terms.fees(self.tier(owner().unwrap_or_default())).highest();
@@ -54,9 +66,8 @@ impl Markets {
                 }
                 let Some((id, terms)) = MarketTerms::of_event(data, event.attachments()) else { return };
                 if let Some(before) = usual_rate(id).filter(|before| *before != terms.fees(0).highest()) {
-                    let is_buy =
-                        |view: &OrderView| (view.terms.instrument, view.terms.side) == (id, Side::Buy);
-                    for order in orders.open().filter(|order| is_buy(&order.view)) {
+                    let reserves = |view: &OrderView| { view.terms.instrument } == id && Self::reserves_fee(id, view.terms.side);
+                    for order in orders.open().filter(|order| reserves(&order.view)) {
                         self.reserved_rates.entry(order.view.order).or_insert(before);
                     }
                 }
@@ -90,10 +101,10 @@ impl Markets {
         self.of(terms).fees(self.tier(participant))
     }
 
-    /// The fee rate reserved for an open buy, in millionths.
-    pub(crate) fn reserved_rate(&self, terms: &InstrumentTerms, order: OrderId) -> i128 {
-        let own = self.reserved_rates.get(&order).map(|rate| i128::from(*rate));
-        own.unwrap_or_else(|| { terms.maker_fee }.max(terms.taker_fee).into())
+    /// The fee rate reserved for an open order, in millionths.
+    pub(crate) fn reserved_rate(&self, terms: &InstrumentTerms, order: OrderId) -> i32 {
+        let own = self.reserved_rates.get(&order).copied();
+        own.unwrap_or_else(|| MarketTerms::of(terms).fees(0).highest())
     }
 }
 

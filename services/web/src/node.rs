@@ -40,6 +40,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::rustls::pki_types::ServerName;
+use wire::contracts::ContractEvent;
 use wire::{Event, EventData, Nanos, ParticipantId};
 
 /// How often the server threads check for shutdown.
@@ -564,6 +565,8 @@ impl EventHandler {
                     .execution(trade)
                     .into_iter()
                     .for_each(|trade| self.conflator.record_book(trade.instrument));
+            } else if let Some(ContractEvent::ContractChanged(body)) = event.contract() {
+                self.conflator.record_book(body.instrument);
             } else if let Ok(EventData::RulesActivated(_)) = event.data() {
                 // Republish every book, because rules version 6 removes market orders from their price
                 // levels.
@@ -579,6 +582,9 @@ impl EventHandler {
                 .for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
             if let Some(owner) = state.owner_of_changed_account {
                 self.conflator.record_log(Topic::Accounts(owner));
+            }
+            if let Some(owner) = state.owner_of_changed_position {
+                self.conflator.record_log(Topic::Positions(owner));
             }
             if is_current {
                 self.conflator.record(event.header().outbound, &change);

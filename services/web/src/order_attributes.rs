@@ -28,6 +28,10 @@ impl AttributedTerms {
         Self { terms: Terms { stop_price, ..terms }, attributes: OrderAttributes::of(event.attachments()) }
     }
 
+    pub(crate) fn is_reduce_only(&self) -> bool {
+        self.attributes.get(wire::attributes::REDUCE_ONLY) == Some(1)
+    }
+
     /// The terms without the stop price of a trailing stop, which the engine chooses.
     pub(crate) fn requested(&self) -> Terms {
         if self.attributes.trail().is_some() {

@@ -5,6 +5,7 @@
 //! that this node serves, called traders here, and for their participants.
 
 use crate::auction::Calls;
+use crate::contracts::Positions;
 use crate::corrections::{Amendments, Correction};
 use crate::directory::Directory;
 use crate::history::{
@@ -103,6 +104,12 @@ pub struct ExchangeState {
     pub(crate) has_any_ids: bool,
     /// The owner of the account whose status, limits or metadata the last event has set, if any.
     pub(crate) owner_of_changed_account: Option<ParticipantId>,
+    /// The open positions in contracts. Like `wallet`, they are maintained only if this node has API keys.
+    pub(crate) positions: Positions,
+    /// The owner of the position that the last event has changed, if any.
+    pub(crate) owner_of_changed_position: Option<ParticipantId>,
+    /// The newest instrument with each symbol, which may be a removed contract.
+    pub(crate) symbols: BTreeMap<Symbol, InstrumentId>,
 }
 
 /// The effect of an executed request, kept to recognise its retries.
@@ -182,6 +189,9 @@ impl ExchangeState {
             has_long_ids: false,
             has_any_ids: false,
             owner_of_changed_account: None,
+            positions: Positions::new(),
+            owner_of_changed_position: None,
+            symbols: BTreeMap::new(),
         }
     }
 
@@ -238,6 +248,7 @@ impl ExchangeState {
             self.wallet.apply_order(event, &self.ledger, &self.orders, &mut self.history);
         }
         let outcome = self.orders.apply(event)?;
+        self.owner_of_changed_position = self.record_position(event, &outcome);
         let former_terms = match &outcome {
             Outcome::Changed { before, .. } => Some(self.attributes.terms_of(before)),
             _ => None,
@@ -332,6 +343,9 @@ impl ExchangeState {
         match data {
             EventData::TradeBusted(body) => self.correct(event, &body.trade, TradeStatus::Busted),
             EventData::TradeCorrected(body) => self.correct(event, &body.trade, TradeStatus::Corrected),
+            EventData::InstrumentDefined(body) => {
+                _ = self.symbols.insert(body.terms.symbol, body.terms.instrument)
+            }
             EventData::PhaseChanged(body) => self.calls.handle_phase(body.instrument, event),
             // Keep as many trades as the engine does. It can correct any of them, which changes balances.
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
@@ -497,11 +511,16 @@ impl ExchangeState {
         wire::Rules(self.directory.rules_7.rules.max(6))
     }
 
-    /// The instrument with this symbol.
+    /// The newest instrument with this symbol, which may be a removed contract.
     #[must_use]
     pub fn instrument(&self, symbol: &str) -> Option<&Instrument> {
         let symbol = Symbol::new(symbol.as_bytes()).ok()?;
-        self.orders.instruments().find(|instrument| { instrument.terms.symbol } == symbol)
+        self.orders.instrument(*self.symbols.get(&symbol)?)
+    }
+
+    /// All instruments except removed contracts.
+    pub(crate) fn existing_instruments(&self) -> impl Iterator<Item = &Instrument> {
+        self.orders.instruments().filter(|known| !self.ledger.contracts.is_removed(known.terms.instrument))
     }
 
     /// The sessions through which an API key trades: one per web node that has the key in its key file. New
@@ -629,6 +648,12 @@ impl ExchangeState {
         self.ledger.money_of(account).map(balance).collect()
     }
 
+    /// The money that an account can spend in a currency.
+    pub(crate) fn available(&self, account: AccountId, currency: CurrencyId) -> Money {
+        let balance = self.balances(account).into_iter().find(|(of, ..)| *of == currency);
+        balance.map_or(Money(0), |(_, available, _)| available)
+    }
+
     /// The shares of an instrument that are reserved for an account's open sell orders.
     pub(crate) fn withheld_shares(&self, account: AccountId, id: InstrumentId) -> i128 {
         let mut shares = 0;
@@ -644,7 +669,8 @@ impl ExchangeState {
         for (_, order) in self.by_account.range((account, *ALL.start())..=(account, *ALL.end())) {
             let Some((_, mut resting)) = self.market.books().order(*order) else { continue };
             resting.price = self.market_buys.0.get(order).copied().unwrap_or(resting.price);
-            if let Some(stop_loss) = self.attributes.terms_of(&resting.view).attributes.stop_loss()
+            let order = self.attributes.terms_of(&resting.view);
+            if let Some(stop_loss) = order.attributes.stop_loss()
                 && stop_loss.is_triggered == 0
             {
                 resting.price = stop_loss.highest_price(resting.price);
@@ -652,7 +678,9 @@ impl ExchangeState {
             let Some(instrument) = self.orders.instrument({ resting.view.terms }.instrument) else {
                 continue;
             };
-            visit(instrument, resting.view, self.ledger.needs(&instrument.terms, &resting));
+            let needs =
+                if order.is_reduce_only() { 0 } else { self.ledger.needs(&instrument.terms, &resting) };
+            visit(instrument, resting.view, needs);
         }
     }
 

@@ -4,8 +4,8 @@ use super::access::Access::{self, AnyOperator, Public, Staff};
 use super::actions::{Action, perform};
 use super::submit::Outcome;
 use super::{
-    Admin, approvals, audit, customer_terms, customers, debts, finances, holds, market, money, operator,
-    reads,
+    Admin, approvals, audit, contracts, customer_terms, customers, debts, finances, holds, market, money,
+    operator, reads,
 };
 use crate::api::Problem;
 use axum::routing::{MethodRouter, delete, get, post};
@@ -32,6 +32,16 @@ const AUDIT_FILTERS: [(&str, &str); 6] = [
     ("endTime", "the end of the period, exclusive"),
     LIMIT,
     BEFORE,
+];
+
+const INSTRUMENT_FILTERS: [(&str, &str); 7] = [
+    ("symbol", "only the newest instrument with this symbol"),
+    ("includeDelisted", "`false` leaves out delisted instruments"),
+    ("kind", "`spot` or `contract`"),
+    ("state", "only contracts in this state. Those that are `removed` are otherwise left out"),
+    ("search", "a part of the symbol or of a contract's description"),
+    LIMIT,
+    ("after", "the previous page's `next` cursor"),
 ];
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
@@ -106,7 +116,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/instruments",
             get(reads::instruments),
             "listInstruments",
-            &[],
+            &INSTRUMENT_FILTERS,
         ),
         endpoint::<reads::Participants>(
             Staff,
@@ -199,6 +209,9 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         action::<market::ChangePhase>(Staff),
         action::<market::SetPriceBands>(Staff),
         action::<market::SetReferencePrice>(Staff),
+        action::<contracts::ListContract>(Staff),
+        action::<contracts::EndContract>(Staff),
+        action::<contracts::SettleContract>(Staff),
         action::<market::Bust>(Staff),
         action::<market::Correct>(Staff),
         action::<market::CancelOrders>(Staff),

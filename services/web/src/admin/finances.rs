@@ -12,7 +12,7 @@ use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject};
-use exchange_control::trial_balance::{Asset, Group, Row, Sums, TrialBalance};
+use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
@@ -74,7 +74,7 @@ answers! {
     struct TrialBalanceRow {
         /// The currency, or the symbol of an instrument's shares.
         asset: String,
-        /// A prefix such as `users:*`, one account such as `fees` or `bank`, `numbered accounts`, `other accounts`, `groups left out` (those beyond 1000), or `total`.
+        /// A prefix such as `users:*`, one account such as `fees` or `bank`, `numbered accounts`, `other accounts`, `contract pools`, `groups left out` (those beyond 1000), or `total`.
         group: String,
         /// The number of balances that are not zero.
         accounts: i64,
@@ -104,6 +104,8 @@ answers! {
         fees: String,
         /// The positive balances of all accounts except the house accounts, the payment service's and transit accounts.
         customer_funds: String,
+        /// The money that open positions have paid into the pools of contracts.
+        contract_pools: String,
     }
 }
 
@@ -126,6 +128,9 @@ pub(crate) fn trial_balance_of(
         for (currency, (deposited, fees)) in &ledger.house {
             report.add(Asset::Currency(*currency), Group::Fees, *fees);
             report.add(Asset::Currency(*currency), Group::Bank, -deposited);
+        }
+        for (currency, pool) in ledger.contracts.pools() {
+            report.add(Asset::Currency(currency), Group::Pools, pool.0);
         }
         if has_shares {
             for ((account, instrument), position) in &ledger.shares {
@@ -256,19 +261,22 @@ impl From<Report> for TrialBalanceReport {
 }
 
 pub(super) async fn business(State(admin): State<Arc<Admin>>) -> Response {
-    let funds = sum(&admin, Vec::new(), false).await.0.totals(Group::is_customers);
+    let (balances, _) = sum(&admin, Vec::new(), false).await;
+    let totals = [balances.totals(Group::is_customers), balances.totals(|group| *group == Group::Pools)];
     let (state, now) = (admin.app.state(), admin.app.clock.now());
     let figures = |(id, currency): (&CurrencyId, &crate::ledger::Currency)| {
-        let Sums { credit, .. } = funds.get(&Asset::Currency(*id)).copied().unwrap_or_default();
+        let [funds, pools] =
+            totals.each_ref().map(|totals| totals.get(&Asset::Currency(*id)).map_or(0, |sums| sums.credit));
         let [trades, volume, fees] = state.ledger.turnover.today(now, *id);
-        let [volume, fees, customer_funds] =
-            [volume, fees, credit].map(|units| amount(units, currency.decimals));
+        let [volume, fees, customer_funds, contract_pools] =
+            [volume, fees, funds, pools].map(|units| amount(units, currency.decimals));
         BusinessInCurrency {
             code: currency.code.to_string(),
             trades: trades.try_into().unwrap_or(i64::MAX),
             volume,
             fees,
             customer_funds,
+            contract_pools,
         }
     };
     json(&Business { currencies: state.ledger.currencies.iter().map(figures).collect() })

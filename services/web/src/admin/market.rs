@@ -178,7 +178,7 @@ fn decimals_of(number: &str) -> u8 {
     number.trim().split_once('.').map_or(0, |(_, fraction)| u8::try_from(fraction.len()).unwrap_or(u8::MAX))
 }
 
-fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Problem> {
+pub(super) fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Problem> {
     let rates = |tier: &FeeTier| {
         Ok(Fees {
             maker: units("makerFee", &tier.maker_fee, FEE_DECIMALS)?,
@@ -193,7 +193,7 @@ fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Probl
     Ok(())
 }
 
-fn attach_minimum(
+pub(super) fn attach_minimum(
     given: Option<&str>,
     terms: &InstrumentTerms,
     context: &Context<'_>,
@@ -210,7 +210,7 @@ fn rejects_negative_balance(allow_debt: Option<bool>, context: &Context<'_>) -> 
     allow_debt == Some(false) && context.state.administered_rules().reports_debts()
 }
 
-fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
+pub(super) fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
     MarketTerms::of(terms).changed_by(attached.get()).map(|_| ()).map_err(|error| {
         let field = match error {
             MarketError::Ticks => "ticks",
@@ -221,30 +221,30 @@ fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(
     })
 }
 
-impl ListInstrument {
-    /// The number of decimal places for the new instrument's prices and quantities. Fails unless the quote
-    /// asset can represent the value of every trade exactly.
-    fn decimals(&self, context: &Context<'_>) -> Result<(u8, u8), Problem> {
-        let for_price = self.price_decimals.unwrap_or_else(|| decimals_of(&self.tick));
-        let for_qty = self.quantity_decimals.unwrap_or_else(|| decimals_of(&self.lot));
-        if for_price > MAX_DECIMALS.1 || for_qty > MAX_QUANTITY_DECIMALS {
-            return Err(invalid(
-                if for_price > MAX_DECIMALS.1 { "tick" } else { "lot" },
-                "prices and quantities have up to 12 decimals",
-            ));
-        }
-        let (needed, quote, (_, paying)) =
-            (for_price + for_qty, &self.quote, context.asset("quote", &self.quote)?);
-        let least = paying.saturating_sub(MAX_SURPLUS_DECIMALS);
-        if !(least..=paying).contains(&needed) {
-            let detail = format!(
-                "prices have {for_price} decimals and quantities {for_qty}. Together they must have {least} to {paying}, since {quote} has \
-                 {paying} and every trade is paid exactly"
-            );
-            return Err(invalid("lot", detail));
-        }
-        Ok((for_price, for_qty))
+/// The number of decimal places for a new instrument's prices and quantities, from its tick and its lot unless the
+/// request names them. Fails unless the quote asset can represent the value of every trade exactly.
+pub(super) fn decimals(
+    context: &Context<'_>,
+    (quote_field, quote): (&'static str, &str),
+    tick_and_lot: [(&str, Option<u8>); 2],
+) -> Result<(u8, u8), Problem> {
+    let [for_price, for_qty] = tick_and_lot.map(|(step, named)| named.unwrap_or_else(|| decimals_of(step)));
+    if for_price > MAX_DECIMALS.1 || for_qty > MAX_QUANTITY_DECIMALS {
+        return Err(invalid(
+            if for_price > MAX_DECIMALS.1 { "tick" } else { "lot" },
+            "prices and quantities have up to 12 decimals",
+        ));
     }
+    let (needed, (_, paying)) = (for_price + for_qty, context.asset(quote_field, quote)?);
+    let least = paying.saturating_sub(MAX_SURPLUS_DECIMALS);
+    if !(least..=paying).contains(&needed) {
+        let detail = format!(
+            "prices have {for_price} decimals and quantities {for_qty}. Together they must have {least} to {paying}, since {quote} has \
+             {paying} and every trade is paid exactly"
+        );
+        return Err(invalid("lot", detail));
+    }
+    Ok((for_price, for_qty))
 }
 
 impl Action for ListInstrument {
@@ -253,13 +253,22 @@ impl Action for ListInstrument {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (configuration, symbol) =
             (&context.admin.app.configuration, text("symbol", &self.symbol, Symbol::new)?);
-        if context.instrument(self.symbol.trim()).is_ok() {
+        // Only the engine knows whether the symbol of a removed contract is still reserved.
+        if context
+            .instrument(self.symbol.trim())
+            .is_ok_and(|found| !context.state.ledger.contracts.is_removed(found.instrument))
+        {
             return Err(invalid("symbol", format!("{symbol} is listed already")));
         }
         let listed =
             context.state.orders.instruments().map(|found| &found.terms).chain(&configuration.instruments);
-        let id = InstrumentId(listed.map(|terms| terms.instrument.0).max().unwrap_or(0) + 1);
-        let (price_decimals, qty_decimals) = self.decimals(context)?;
+        let highest = listed.map(|terms| terms.instrument).filter(|id| !id.is_contract()).max();
+        let id = InstrumentId(highest.map_or(0, |id| id.0) + 1);
+        let (price_decimals, qty_decimals) = decimals(
+            context,
+            ("quote", &self.quote),
+            [(&self.tick, self.price_decimals), (&self.lot, self.quantity_decimals)],
+        )?;
         let mut terms = InstrumentTerms::plain(id, symbol, price_decimals, Price(1), Qty(1))
             .with_quantity_decimals(qty_decimals);
         (terms.currency, terms.checks) = (context.asset("quote", &self.quote)?.0, Checks::Funds);

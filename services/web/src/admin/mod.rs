@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `access` | decides who may call an endpoint, and reports denials |
 //! | `operator` | authenticates operators and signs their instructions |
-//! | `actions`, `market`, `customers`, `customer_terms`, `money`, `holds` | turn requests into commands |
+//! | `actions`, `market`, `contracts`, `customers`, `customer_terms`, `money`, `holds` | turn requests into commands |
 //! | `submit`, `rejections`, `approvals` | submit commands, report results, and handle approvals |
 //! | `recent` | the results of recent commands |
 //! | `control` | the thread that talks to the supervisors |
@@ -19,6 +19,7 @@ mod access;
 mod actions;
 mod approvals;
 mod audit;
+mod contracts;
 mod control;
 mod customer_terms;
 mod customers;

@@ -8,6 +8,7 @@ use super::operator::Operator;
 use super::submit::summarize;
 use crate::api::account::{self, Account};
 use crate::api::fields::Fields;
+use crate::api::instrument_list::InstrumentQuery;
 use crate::api::keys::Key;
 use crate::api::{Code, Problem, instrument_if_given, json};
 use crate::directory::Rights;
@@ -79,10 +80,13 @@ answers! {
         limit: u32,
     }
 
-    /// All instruments.
+    /// A page of instruments.
     pub(super) struct Instruments {
-        /// In the order in which they were listed.
+        /// In the order in which they were listed, with contracts last.
         instruments: Vec<Listing>,
+        /// The next page's cursor: pass it as `after`. Absent on the last page.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        next: Option<String>,
     }
 
     /// All assets.
@@ -101,7 +105,7 @@ answers! {
         deposited: String,
         /// The balance of the house account `fees`.
         fees: String,
-        /// The sum of all accounts; only with `totals=true`.
+        /// The sum of all accounts and contracts' pools; only with `totals=true`.
         accounts: Option<String>,
     }
 
@@ -280,11 +284,12 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
     })
 }
 
-pub(super) async fn instruments(State(admin): State<Arc<Admin>>) -> Response {
-    let state = admin.app.state();
-    json(&Instruments {
-        instruments: state.orders.instruments().map(|found| Listing::of(found, &state)).collect(),
-    })
+pub(super) async fn instruments(
+    State(admin): State<Arc<Admin>>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let (page, next) = InstrumentQuery::of_lenient(query.as_deref())?.page(&admin.app.state())?;
+    Ok(json(&Instruments { instruments: admin.app.show(&page, Listing::of), next }))
 }
 
 pub(super) async fn assets(

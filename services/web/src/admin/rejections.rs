@@ -55,9 +55,10 @@ fn explain_rejection(kind: u8, reason: RejectReason) -> Option<&'static str> {
         (R::InsufficientFunds, ..) => "the available balance is too low",
         (R::InsufficientShares, ..) => "too few shares are available",
         (R::IdReused, ..) => "another deposit or withdrawal has this id",
+        (R::UnsupportedOrder, ..) => "a contract does not support this",
         (R::UnknownTrade, ..) => "the trade is busted already, or too old",
         (R::PhaseNotReachable, ..) => "no instrument can go from its phase into this one",
-        (R::AccountInUse, ..) => "the account has money, shares, orders or holds",
+        (R::AccountInUse, ..) => "the account has money, shares, positions, orders or holds",
         (R::TooLate, ..) => "the instruction was approved or discarded meanwhile",
         _ => return None,
     })
@@ -71,11 +72,18 @@ pub(super) fn rejected(kind: u8, reason: RejectReason, debts: &str) -> Problem {
             format!("after it, {debts}; nothing was changed. Allow the debt if it must be done anyway");
         return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail).of("allowDebt");
     }
-    let text = explain_rejection(kind, reason).map_or_else(|| format!("{reason:?}"), str::to_owned);
+    let (field, text) = super::contracts::explain_rejection(kind, reason).unzip();
+    let text =
+        text.or_else(|| explain_rejection(kind, reason)).map_or_else(|| format!("{reason:?}"), str::to_owned);
     let status = if reason == RejectReason::AlreadyDefined {
         StatusCode::CONFLICT
     } else {
         StatusCode::UNPROCESSABLE_ENTITY
     };
-    Problem::new(status, Code::Rejected, format!("the exchange rejects it: {text}; nothing was changed"))
+    let problem =
+        Problem::new(status, Code::Rejected, format!("the exchange rejects it: {text}; nothing was changed"));
+    match field {
+        Some(field) => problem.of(field),
+        None => problem,
+    }
 }

@@ -4,6 +4,7 @@
 //! of the command's events, which links the result to the waiting request.
 
 use super::Admin;
+use super::contracts::FIRST_CONTRACT_WARNING;
 use super::operator::Operator;
 use super::recent::RecentResults;
 use super::rejections::rejected;
@@ -23,7 +24,7 @@ use wire::batch::MovementId;
 use wire::customers::Receipt;
 use wire::event::RejectReason;
 use wire::terms::OperatorAction;
-use wire::{Event, EventData, ExtraEvent, Nanos};
+use wire::{Event, EventData, ExtraCommandKind, ExtraEvent, Nanos};
 
 /// How long an instruction is valid. This must not exceed `TIMEOUT`, or the instruction could still be
 /// accepted after the client was told that its outcome is unknown.
@@ -77,6 +78,9 @@ pub(super) struct Outcome {
     /// The data to sign, if the operator signed in without sending the private key.
     #[serde(skip_serializing_if = "Option::is_none")]
     unsigned: Option<Unsigned>,
+    /// A consequence that the operator may not expect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<&'static str>,
 }
 
 /// An instruction that still needs the calling operator's signature.
@@ -117,6 +121,10 @@ impl Results {
             match (event.data(), event.extra()) {
                 (Ok(EventData::ParticipantDefined(body)), _) => {
                     outcome.participant = Some(body.participant.0);
+                }
+                (Ok(EventData::InstrumentDefined(body)), _) if { body.terms.instrument }.is_contract() => {
+                    outcome.warning =
+                        (state.ledger.contracts.all().len() == 1).then_some(FIRST_CONTRACT_WARNING);
                 }
                 (_, Some(ExtraEvent::KeyChanged(body, _))) => {
                     outcome.key = Some({ body.session }.to_string());
@@ -191,7 +199,10 @@ impl Admin {
     }
 
     fn outcome(&self, status: Stage, instruction: &Instruction) -> Outcome {
-        Outcome { status, summary: self.describe(instruction), ..Outcome::default() }
+        let lists_contract = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind == ExtraCommandKind::ListContract as u8);
+        let warning = (lists_contract && self.app.state().ledger.contracts.all().is_empty())
+            .then_some(FIRST_CONTRACT_WARNING);
+        Outcome { status, summary: self.describe(instruction), warning, ..Outcome::default() }
     }
 
     /// The cluster id to put in an instruction. If instructions are signed, this is the id of the running

@@ -177,7 +177,7 @@ pub(super) fn executions_of(
     })
 }
 
-/// Lists deposits, withdrawals, transfers, trades and fees, of any day.
+/// Lists deposits, withdrawals, transfers, trades, fees and settlements, of any day.
 #[utoipa::path(
     get, path = "/v1/movement", tag = "account", operation_id = "listMovements",
     params(
@@ -215,13 +215,14 @@ pub(crate) fn movements_of(
     query: Option<&str>,
 ) -> Result<Response, Problem> {
     const COLUMNS: [&str; 8] = ["id", "time", "account", "type", "asset", "amount", "balance", "tradeId"];
-    const TYPES: [(&str, MovementKind); 6] = [
+    const TYPES: [(&str, MovementKind); 7] = [
         ("deposit", MovementKind::Deposit),
         ("withdrawal", MovementKind::Withdrawal),
         ("trade", MovementKind::Trade),
         ("fee", MovementKind::Fee),
         ("correction", MovementKind::Correction),
         ("transfer", MovementKind::Transfer),
+        ("settlement", MovementKind::Settlement),
     ];
     let mut fields = Fields::of_query(query)?;
     let kind = fields.word("type", &TYPES)?;

@@ -7,7 +7,7 @@ use crate::order_attributes::AttributedTerms;
 use crate::state::ExchangeState;
 use serde_json::json;
 use utoipa::openapi::{OpenApi, RefOr, Schema};
-use wire::attributes::{self, Attribute, Cause, OrderAttributes, Purpose, ValueType};
+use wire::attributes::{self, Attribute, Cause, OrderAttributes, Purpose, REDUCE_ONLY, ValueType};
 use wire::event::RejectReason;
 use wire::stops::{StopLoss, Trail};
 use wire::terms::{Side, Terms, TimeInForce};
@@ -55,6 +55,12 @@ pub(super) fn read(fields: &mut Fields, decimals: Decimals) -> Result<OrderAttri
         value.into_iter().for_each(|value| named.set(attribute, value));
     }
     Ok(named)
+}
+
+/// Drops the flags that are false. History records cannot tell them from absent ones, so a retry would otherwise
+/// differ from its stored order.
+pub(super) fn without_false_flags(named: OrderAttributes) -> OrderAttributes {
+    named.iter().filter(|(attribute, value)| attribute.value_type != ValueType::Flag || *value != 0).collect()
 }
 
 pub(super) fn has_condition(attributes: &OrderAttributes) -> bool {
@@ -106,6 +112,13 @@ pub(super) fn check_change(
     changes_stop_price: bool,
     rules: Rules,
 ) -> Result<(), Problem> {
+    if named.get(REDUCE_ONLY).is_some_and(|flag| flag != own.get(REDUCE_ONLY).unwrap_or(0)) {
+        return Err(unsupported(
+            REDUCE_ONLY.name,
+            "reduceOnly cannot change: cancel the order, and place a new one",
+        ));
+    }
+    let named = &without_false_flags(*named);
     // A client may send a trailing stop back as it was reported. Its stop price then moves nothing.
     if changes_stop_price && has_condition(own) && named.trail().is_none() {
         return Err(unsupported(

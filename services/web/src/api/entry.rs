@@ -161,7 +161,11 @@ pub(super) fn read(
     let order_type = fields.word("orderType", OrderType::NAMES)?.unwrap_or(OrderType::Limit);
     let unknown = || Problem::rule("symbol", Code::UnknownSymbol, format!("{symbol:?} is not traded here"));
     let instrument = state.instrument(&symbol).ok_or_else(unknown)?;
-    let named = attributes::read(&mut fields, Decimals::of(&instrument.terms))?;
+    if state.ledger.contracts.is_removed(instrument.terms.instrument) {
+        return Err(Problem::rule("symbol", Code::TradingPhase, "the contract has ended and is settled"));
+    }
+    let named =
+        attributes::without_false_flags(attributes::read(&mut fields, Decimals::of(&instrument.terms))?);
     let usual = match order_type {
         _ if attributes::has_condition(&named) => TimeInForce::GoodTillCancel,
         OrderType::Market => TimeInForce::ImmediateOrCancel,
@@ -287,7 +291,10 @@ impl Changes {
             qty: self.qty.unwrap_or(terms.qty),
             ..terms
         };
-        AttributedTerms { terms, attributes: attributes.changed_by(self.attributes) }
+        AttributedTerms {
+            terms,
+            attributes: attributes.changed_by(attributes::without_false_flags(self.attributes)),
+        }
     }
 }
 

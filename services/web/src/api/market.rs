@@ -3,14 +3,15 @@
 
 use super::errors;
 use super::fields::{Fields, Time};
+use super::instrument_list::{InstrumentKind, InstrumentQuery};
 use super::problem::Problem;
 use super::{Cursor, PageSize, history_unavailable, instrument, json};
 use crate::app::App;
+use crate::contracts::ContractState;
 use crate::history::{HistoricTrade, LogKey, Page};
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Trade, levels, millis};
 use crate::listing::Listing;
-use crate::state::ExchangeState;
 use crate::ticker::Ticker;
 use axum::extract::{RawQuery, State};
 use axum::http::header::{CACHE_CONTROL, HeaderValue};
@@ -35,11 +36,14 @@ const DEFAULT_DEPTH: u64 = 100;
 const MAX_CANDLES: u64 = 1_000;
 const DEFAULT_CANDLES: u64 = 512;
 
-/// All instruments.
+/// A page of instruments.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Listings {
-    /// The instruments, in the order in which they were defined.
+    /// The instruments, in the order in which they were defined, with contracts last.
     pub(crate) instruments: Vec<Listing>,
+    /// The next page's cursor: pass it as `after`. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next: Option<String>,
 }
 
 /// An order book, aggregated by price level.
@@ -78,6 +82,9 @@ pub(crate) struct Candles {
 pub(crate) struct Tickers {
     /// One ticker for each instrument, or only for the requested symbol.
     pub(crate) tickers: Vec<Ticker>,
+    /// The next page's cursor: pass it as `after`. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next: Option<String>,
 }
 
 /// The time of this server.
@@ -106,6 +113,11 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
     params(
         ("symbol" = Option<String>, Query, description = "only this instrument", example = "AMZN"),
         ("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments"),
+        ("kind" = Option<InstrumentKind>, Query, description = "only instruments of this kind"),
+        ("state" = Option<ContractState>, Query, description = "only contracts in this state. Removed ones are otherwise left out"),
+        ("search" = Option<String>, Query, description = "a part of the symbol or of a contract's description"),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results. Without it, only contracts are limited, to 1000", minimum = 1, maximum = 1000),
+        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
     ),
     responses(
         (status = 200, description = "one for each instrument", body = Tickers),
@@ -116,27 +128,10 @@ pub(super) async fn tickers(
     State(app): State<Arc<App>>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (symbol, with_delisted) = (fields.text("symbol")?, includes_delisted(&mut fields)?);
-    fields.finish()?;
-    let (state, now) = (app.state(), app.clock.now());
-    let tickers = match symbol {
-        Some(symbol) => vec![Ticker::of(instrument(&state, &symbol)?, now, &state)],
-        None => listed(&state, with_delisted).map(|instrument| Ticker::of(instrument, now, &state)).collect(),
-    };
-    Ok(public(&Tickers { tickers }, CACHE_ONE_SECOND))
-}
-
-fn includes_delisted(query: &mut Fields) -> Result<bool, Problem> {
-    Ok(query.word("includeDelisted", &[("true", true), ("false", false)])?.unwrap_or(true))
-}
-
-/// The instruments of a public list, in the order in which they were defined.
-fn listed(state: &ExchangeState, with_delisted: bool) -> impl Iterator<Item = &orders::Instrument> {
-    state
-        .orders
-        .instruments()
-        .filter(move |it| with_delisted || !state.ledger.markets.of(&it.terms).is_delisted)
+    let query = InstrumentQuery::read(Fields::of_query(query.as_deref())?)?;
+    let ((page, next), now) = (query.page(&app.state())?, app.clock.now());
+    let tickers = app.show(&page, |instrument, state| Ticker::of(instrument, now, state));
+    Ok(public(&Tickers { tickers, next }, CACHE_ONE_SECOND))
 }
 
 /// A response that caches may keep.
@@ -151,23 +146,26 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
 /// Lists the instruments.
 #[utoipa::path(
     get, path = "/v1/marketdata/instruments", tag = "market data", operation_id = "listInstruments",
-    params(("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments")),
+    params(
+        ("symbol" = Option<String>, Query, description = "only the newest instrument with this symbol"),
+        ("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments"),
+        ("kind" = Option<InstrumentKind>, Query, description = "only instruments of this kind"),
+        ("state" = Option<ContractState>, Query, description = "only contracts in this state. Removed ones are otherwise left out"),
+        ("search" = Option<String>, Query, description = "a part of the symbol or of a contract's description"),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results. Without it, only contracts are limited, to 1000", minimum = 1, maximum = 1000),
+        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
+    ),
     responses(
-        (status = 200, description = "all instruments", body = Listings),
-        errors::CatchingUp,
+        (status = 200, description = "the instruments", body = Listings),
+        errors::UnknownSymbol, errors::CatchingUp,
     )
 )]
 pub(super) async fn instruments(
     State(app): State<Arc<App>>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    // Earlier releases ignored this route's query, so unknown parameters are no error.
-    let mut fields = Fields::of_query_where(query.as_deref(), |name| name == "includeDelisted")?;
-    let with_delisted = includes_delisted(&mut fields)?;
-    let state = app.state();
-    let instruments =
-        listed(&state, with_delisted).map(|instrument| Listing::of(instrument, &state)).collect();
-    Ok(public(&Listings { instruments }, CACHE_ONE_SECOND))
+    let (page, next) = InstrumentQuery::of_lenient(query.as_deref())?.page(&app.state())?;
+    Ok(public(&Listings { instruments: app.show(&page, Listing::of), next }, CACHE_ONE_SECOND))
 }
 
 /// Shows an order book, aggregated by price level.

@@ -2,6 +2,7 @@
 //! estimates fills and the required funds from the current book. Account limits, permissions and the expiry
 //! time are checked only when the order is placed.
 
+use super::contract_orders::{self, ContractPreview, Estimate};
 use super::entry::RequestedOrder;
 use super::problem::Problem;
 use super::refusals;
@@ -40,13 +41,16 @@ pub(crate) struct Preview {
     /// The fee for the estimated fills.
     #[schema(format = "decimal")]
     pub(crate) fee: String,
-    /// The maximum funds needed: money including the fee for a buy, shares or the base asset for a sell.
+    /// The maximum funds needed: money including the fee for a buy or in a contract, shares or the base asset for a sell.
     #[schema(format = "decimal")]
     pub(crate) required: String,
     /// The currency or symbol of `required`.
     pub(crate) required_asset: String,
     /// Human-readable warnings about the order.
     pub(crate) warnings: Vec<String>,
+    /// Present for an order in a contract.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) contract: Option<ContractPreview>,
 }
 
 /// Checks and estimates an order.
@@ -57,8 +61,13 @@ pub(super) fn of(
     instrument: &Instrument,
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {
-    let rejected = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
-    let (mut terms, funded_at) = super::attributes::preview(state, &requested.order)?;
+    let (id, order) = (instrument.terms.instrument, &requested.order);
+    let rejected = |reason| {
+        contract_orders::explain(order, reason).unwrap_or_else(|| refusals::of_order(reason, state, id))
+    };
+    let contract = state.ledger.contracts.get(id);
+    contract_orders::check(contract, order, requested.amount.is_some()).map_err(rejected)?;
+    let (mut terms, funded_at) = super::attributes::preview(state, order)?;
     if let Some(amount) = requested.amount {
         terms.qty = quantity_for(state, instrument, &terms, amount).map_err(rejected)?;
     }
@@ -88,15 +97,16 @@ pub(super) fn of(
         OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, fees.taker),
         OrderType::Market => at(instrument.reference),
     };
-    let money = match terms.side {
-        Side::Buy => Some((rules.currency, cost)),
-        Side::Sell => ledger.base_amount(rules, terms.qty),
+    let in_contract =
+        contract.map(|listed| contract_orders::estimate(state, (owner, account), listed, order, &fills));
+    let in_contract = in_contract.transpose().map_err(rejected)?;
+    let money = match (&in_contract, terms.side) {
+        (Some(Estimate { reserved, .. }), _) => Some((rules.currency, *reserved)),
+        (None, Side::Buy) => Some((rules.currency, cost)),
+        (None, Side::Sell) => ledger.base_amount(rules, terms.qty),
     };
     let is_covered = match money {
-        Some((currency, required)) => {
-            let balance = state.balances(account).into_iter().find(|(of, ..)| *of == currency);
-            required <= balance.map_or(0, |(_, available, _)| available.0)
-        }
+        Some((currency, required)) => required <= state.available(account, currency).0,
         None => {
             let held = ledger
                 .shares_of(account)
@@ -128,10 +138,14 @@ pub(super) fn of(
         remaining_quantity: qty_text({ terms.qty }.0 - fills.qty),
         average_price: average,
         value: amount(value, decimals),
-        fee: amount(value * i128::from(fees.taker) / MILLION, decimals),
+        fee: amount(
+            in_contract.as_ref().map_or(value * i128::from(fees.taker) / MILLION, |it| it.fee),
+            decimals,
+        ),
         required,
         required_asset,
         warnings: warnings(instrument, terms, &fills),
+        contract: in_contract.map(|estimate| estimate.preview),
     })
 }
 
@@ -182,16 +196,24 @@ fn trades_at_once(instrument: &Instrument, terms: &Terms) -> bool {
 }
 
 /// The immediate fills of an order.
-struct Fills {
-    qty: u64,
+#[derive(Default)]
+pub(super) struct Fills {
+    pub(super) qty: u64,
     /// Sum of price times quantity.
     notional: i128,
+    /// The quantity at each price, the best first.
+    pub(super) levels: Vec<(Price, Qty)>,
+}
+
+impl Fills {
     /// The price of the last fill, which is the least favourable.
-    worst: Option<Price>,
+    pub(super) fn worst(&self) -> Option<Price> {
+        self.levels.last().map(|(price, _)| *price)
+    }
 }
 
 fn estimate(state: &ExchangeState, instrument: &Instrument, terms: &Terms, limit: Price) -> Fills {
-    let mut fills = Fills { qty: 0, notional: 0, worst: None };
+    let mut fills = Fills::default();
     if !trades_at_once(instrument, terms) {
         return fills;
     }
@@ -200,16 +222,12 @@ fn estimate(state: &ExchangeState, instrument: &Instrument, terms: &Terms, limit
         let qty = ({ terms.qty }.0 - fills.qty).min(level.qty.0 + level.hidden.0);
         fills.qty += qty;
         fills.notional += i128::from(qty) * i128::from(level.price.0);
-        fills.worst = Some(level.price);
+        fills.levels.push((level.price, Qty(qty)));
         if fills.qty == { terms.qty }.0 {
             return fills;
         }
     }
-    if terms.time_in_force == TimeInForce::FillOrKill {
-        Fills { qty: 0, notional: 0, worst: None }
-    } else {
-        fills
-    }
+    if terms.time_in_force == TimeInForce::FillOrKill { Fills::default() } else { fills }
 }
 
 /// Runs the engine's checks that depend only on the instrument. `scale` converts price × quantity into the
@@ -248,7 +266,7 @@ fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String
     if price != Price(0) && is_far(price) {
         warnings.push(format!("the price {} is far from the last one, {}", text(price), text(last)));
     }
-    if let Some(worst) = fills.worst.filter(|worst| is_far(*worst)) {
+    if let Some(worst) = fills.worst().filter(|worst| is_far(*worst)) {
         warnings.push(format!(
             "its worst fill would be at {}, far from the last price, {}",
             text(worst),

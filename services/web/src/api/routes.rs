@@ -4,7 +4,7 @@
 //! The method, the path and the description are in the handler's `#[utoipa::path]`.
 
 use super::guard::{Permission, RouteState};
-use super::{account, errors, funding, keys, market, orders, participant, wallet};
+use super::{account, errors, funding, keys, market, orders, participant, positions, wallet};
 use crate::app::App;
 use axum::Router;
 use std::sync::Arc;
@@ -31,6 +31,7 @@ pub(super) fn needing_state() -> Vec<Route> {
         (Read, routes!(account::executions)),
         (Read, routes!(account::movements)),
         (Read, routes!(account::holdings)),
+        (Read, routes!(positions::list)),
         (Read, routes!(keys::list)),
         (Read, routes!(funding::show)),
         (Read, routes!(funding::show_deposit)),

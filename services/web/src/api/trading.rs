@@ -15,7 +15,7 @@ use super::preview::{self, Preview};
 use super::problem::{Code, Problem};
 use super::queue::{RequestQueue, Subject};
 use super::wallet::position::catch_up_if_possible;
-use super::{attributes, instrument, refusals, successors, trading_day};
+use super::{attributes, contract_orders, instrument, refusals, successors, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
 use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
@@ -228,7 +228,7 @@ async fn place_order(
             repeated(first)
         }
         outcome => {
-            check_stop(app, &requested.order, &outcome)?;
+            check_rejection(app, &requested.order, &outcome)?;
             let id = executed_order(app, requested.order.terms.instrument, outcome)?;
             // This outcome came from an event that was matched only by ClOrdID. It may belong to a different
             // request that used the same idempotency key at another web node. If so, fail with a key reuse
@@ -394,7 +394,7 @@ async fn alter(
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
         outcome => {
-            check_stop(app, &known.order, &outcome)?;
+            check_rejection(app, &known.order, &outcome)?;
             executed_order(app, known.order.terms.instrument, outcome)?;
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
@@ -673,9 +673,12 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
     Problem::new(status, code, error.to_string()).with_retry_after(Nanos::SECOND)
 }
 
-/// Fails if the engine has rejected an order with these terms because of its condition, or because its stop
-/// price is already reached.
-fn check_stop(app: &App, order: &AttributedTerms, outcome: &RequestOutcome) -> Result<(), Problem> {
+/// Fails if the engine has rejected an order with these terms by a rule of contracts, because of its condition, or
+/// because its stop price is already reached.
+fn check_rejection(app: &App, order: &AttributedTerms, outcome: &RequestOutcome) -> Result<(), Problem> {
+    if let RequestOutcome::EngineRejected { reason, .. } = outcome {
+        contract_orders::explain(order, *reason).map_or(Ok(()), Err)?;
+    }
     match outcome {
         RequestOutcome::EngineRejected { reason, .. } if attributes::has_condition(&order.attributes) => {
             attributes::explain(&app.state(), order, *reason).map_or(Ok(()), Err)
@@ -737,12 +740,10 @@ pub(super) fn find_order(app: &App, trader: Trader, id: OrderId) -> Result<Order
     let known = app.answered.find(&app.state(), trader.session, id);
     match known {
         // Only the history records why an order was cancelled.
-        Some(KnownOrder { json, .. }) if json.lacks_cancel_reason() => {
+        Some(KnownOrder { mut json, .. }) if json.lacks_cancel_reason() => {
             let finished = find_finished(app, trader, id).ok().flatten();
-            Ok(Order {
-                cancel_reason: finished.and_then(|it| cancel_reason_of(&{ it.view })).map(Into::into),
-                ..json
-            })
+            json.set_cancel_reason(finished.and_then(|it| cancel_reason_of(&{ it.view })));
+            Ok(json)
         }
         Some(known) => Ok(known.json),
         None => {

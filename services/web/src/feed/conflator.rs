@@ -119,12 +119,13 @@ impl FeedConflator {
     /// Restarts all channels from the current state. Does nothing and returns false if a command has been
     /// only partly applied to a book.
     pub(crate) fn begin(&mut self, now: Nanos, state: &ExchangeState, channels: &Channels) -> bool {
-        let all: BTreeSet<_> = state.orders.instruments().map(|known| known.terms.instrument).collect();
+        let all: BTreeSet<_> = state.existing_instruments().map(|known| known.terms.instrument).collect();
         if !all.iter().all(|instrument| state.is_command_complete(*instrument)) {
             return false;
         }
         self.books = all;
-        self.published.clear();
+        // This includes the contracts that were removed while the node was not current, so their channels are dropped.
+        self.books.extend(std::mem::take(&mut self.published).into_keys());
         self.trades.clear();
         self.phases.begin(state, channels);
         self.publish(now, state, channels);
@@ -136,11 +137,17 @@ impl FeedConflator {
         channels.set_history(state.last_restore);
         self.next = now.saturating_add(MIN_INTERVAL);
         let seq = state.place.outbound.0;
-        let changed = std::mem::take(&mut self.books).into_iter();
+        let (removed, changed): (Vec<_>, Vec<_>) = std::mem::take(&mut self.books)
+            .into_iter()
+            .partition(|id| state.ledger.contracts.is_removed(*id));
+        for id in &removed {
+            self.published.remove(id);
+            channels.remove_instrument(*id);
+        }
         let (settled, rest): (BTreeSet<_>, BTreeSet<_>) =
-            changed.partition(|id| state.is_command_complete(*id));
+            changed.into_iter().partition(|id| state.is_command_complete(*id));
         self.books = rest;
-        self.phases.publish(settled.iter().copied(), state, channels);
+        self.phases.publish(settled.iter().copied().chain(removed), state, channels);
         let (begun, new): (Vec<_>, Vec<_>) =
             settled.into_iter().partition(|id| self.published.contains_key(id));
         for instrument in begun {

@@ -15,6 +15,7 @@ mod order_snapshot;
 mod orders;
 mod outlet;
 mod phases;
+mod positions;
 mod postings;
 mod subscriber;
 mod update_budget;
@@ -54,6 +55,8 @@ pub(crate) enum Topic {
     Postings(ParticipantId),
     /// The changes of a participant's accounts other than of their money, also read from a history log.
     Accounts(ParticipantId),
+    /// A participant's positions in contracts, also read from a history log.
+    Positions(ParticipantId),
     Cluster,
     ClusterEvents,
 }
@@ -94,6 +97,20 @@ impl Channels {
             let mut channels = self.channels.write().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(channels.entry(topic).or_default())
         })
+    }
+
+    /// Whether a topic has a channel. One that had a channel loses it only when its contract is removed.
+    pub(crate) fn has(&self, topic: Topic) -> bool {
+        self.channels.read().unwrap_or_else(PoisonError::into_inner).contains_key(&topic)
+    }
+
+    /// Drops the channels of a contract that was removed.
+    fn remove_instrument(&self, id: InstrumentId) {
+        let mut channels = self.channels.write().unwrap_or_else(PoisonError::into_inner);
+        let candles = Interval::ALL.map(|interval| Topic::Candles(id, interval));
+        for topic in [Topic::Book(id), Topic::Trades(id), Topic::Ticker(id)].iter().chain(&candles) {
+            channels.remove(topic);
+        }
     }
 
     /// Publishes an update and notifies the subscribers. The message is a JSON object without `after`.

@@ -4,6 +4,7 @@
 use super::channel::SnapshotFn;
 use super::{Channels, Topic};
 use crate::auction::CallReason;
+use crate::contracts::ContractState;
 use crate::json::Phase;
 use crate::state::ExchangeState;
 use serde::Serialize;
@@ -22,6 +23,8 @@ struct InstrumentPhase {
     /// The reason for an auction call that ends automatically, no sooner than `earliest_end`.
     reason: Option<CallReason>,
     earliest_end: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contract_state: Option<ContractState>,
 }
 
 fn symbol_text<S: serde::Serializer>(symbol: &Symbol, to: S) -> Result<S::Ok, S::Error> {
@@ -35,7 +38,8 @@ pub(super) struct PublishedPhases(BTreeMap<InstrumentId, InstrumentPhase>);
 impl PublishedPhases {
     /// Restarts the channel from the current state.
     pub(super) fn begin(&mut self, state: &ExchangeState, channels: &Channels) {
-        self.record(state.orders.instruments().map(|instrument| instrument.terms.instrument), state);
+        self.0.clear();
+        self.record(state.existing_instruments().map(|instrument| instrument.terms.instrument), state);
         let seq = state.place.outbound.0;
         channels.restart(Topic::Phases, seq, self.snapshot(seq));
     }
@@ -64,7 +68,11 @@ impl PublishedPhases {
             let instrument = state.orders.instrument(id)?;
             let (reason, earliest_end) = state.calls.of(id);
             let (symbol, phase) = (instrument.terms.symbol, instrument.phase().into());
-            let now = InstrumentPhase { symbol, phase, reason, earliest_end };
+            let contract_state = state.ledger.contracts.get(id).map(ContractState::of);
+            let now = InstrumentPhase { symbol, phase, reason, earliest_end, contract_state };
+            if contract_state == Some(ContractState::Removed) {
+                return self.0.remove(&id).map(|_| now);
+            }
             (self.0.insert(id, now) != Some(now)).then_some(now)
         };
         instruments.filter_map(changed).collect()

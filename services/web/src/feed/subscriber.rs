@@ -4,6 +4,7 @@
 use super::channel::Channel;
 use super::orders::{NextOrderMessage, OrderCursor};
 use super::outlet::{Disconnected, Outlet};
+use super::positions::PositionNews;
 use super::postings::{self, LedgerUpdate};
 use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
@@ -155,13 +156,16 @@ impl Subscriber {
             let listens = self.subscriptions.iter().any(|subscription| subscription.topic.is_of_exchange());
             return if listens { self.outlet.send_error(&not_current(app)).await } else { Ok(()) };
         }
-        // Resynchronize the client with snapshots. The log-backed channels `orders`, `postings` and `accounts`
-        // keep their position, so they lose no updates.
+        // Resynchronize the client with snapshots. The log-backed channels `orders`, `postings`, `accounts`
+        // and `positions` keep their position, so they lose no updates.
         for subscription in &mut self.subscriptions {
             if let Some(orders) = &mut subscription.orders {
                 orders.request_snapshot();
             } else if subscription.topic.is_of_exchange()
-                && !matches!(subscription.topic, Topic::Postings(_) | Topic::Accounts(_))
+                && !matches!(
+                    subscription.topic,
+                    Topic::Postings(_) | Topic::Accounts(_) | Topic::Positions(_)
+                )
             {
                 subscription.seen = None;
             }
@@ -202,6 +206,11 @@ impl Subscriber {
             if let Topic::Accounts(owner) = subscription.topic {
                 let update = postings::next_account_update(app, owner, subscription.seen);
                 self.send_ledger_update(app, at, update).await?;
+                continue;
+            }
+            if let Topic::Positions(owner) = subscription.topic {
+                let news = PositionNews::after(app, owner, subscription.seen);
+                self.send_positions(app, at, news).await?;
                 continue;
             }
             for text in subscription.next_public_messages(&app.channels) {
@@ -247,6 +256,28 @@ impl Subscriber {
                 }
             }
             Err(error) => return self.outlet.send_error(&history_unavailable(&error)).await,
+        }
+        self.wakeup.notify_one();
+        Ok(())
+    }
+
+    /// Sends messages of the channel `positions`, and schedules another wakeup for the rest.
+    async fn send_positions(
+        &mut self,
+        app: &App,
+        at: usize,
+        news: std::io::Result<Option<PositionNews>>,
+    ) -> Result<(), Disconnected> {
+        let news = match news {
+            Ok(Some(news)) => news,
+            Ok(None) => return Ok(()),
+            Err(error) => return self.outlet.send_error(&history_unavailable(&error)).await,
+        };
+        self.subscriptions[at].seen = Some(news.seq);
+        for nth in 0..news.parts() {
+            self.send_private(app, at, news.part(app, nth)).await?;
+            // This thread also serves all other clients' reads.
+            tokio::task::yield_now().await;
         }
         self.wakeup.notify_one();
         Ok(())
@@ -339,6 +370,8 @@ impl Subscriber {
             (known.orders, known.trader, known.has_all) = (orders, trader, has_all);
             return Ok(());
         }
+        // Subscriptions to contracts that were removed do not count towards the limit.
+        self.subscriptions.retain(|subscription| channels.has(subscription.topic));
         if self.subscriptions.len() == MAX_SUBSCRIPTIONS {
             return Err(too_many());
         }
@@ -376,7 +409,7 @@ fn too_many() -> Problem {
 
 /// Parses `{"subscribe": CHANNEL, ...}` or `{"unsubscribe": CHANNEL, ...}`.
 fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
-    const CHANNELS: [(&str, &str); 10] = [
+    const CHANNELS: [(&str, &str); 11] = [
         ("book", "book"),
         ("ticker", "ticker"),
         ("trades", "trades"),
@@ -385,6 +418,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         ("orders", "orders"),
         ("postings", "postings"),
         ("accounts", "accounts"),
+        ("positions", "positions"),
         ("cluster", "cluster"),
         ("happenings", "happenings"),
     ];
@@ -400,7 +434,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         "happenings" => Topic::ClusterEvents,
         _ if !app.channels.is_current() => return Ok(ClientRequest::NotCurrent),
         "phases" => Topic::Phases,
-        "orders" | "postings" | "accounts" => {
+        "orders" | "postings" | "accounts" | "positions" => {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
             if channel == "postings" {
@@ -408,6 +442,8 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
             } else if channel == "accounts" {
                 Topic::Accounts(app.state().ledger.participant_of(session).unwrap_or_default())
+            } else if channel == "positions" {
+                Topic::Positions(app.state().ledger.participant_of(session).unwrap_or_default())
             } else if fields.word("scope", &[("key", false), ("participant", true)])? == Some(true) {
                 Topic::Orders(app.state().whole_owner(session))
             } else {
@@ -417,6 +453,11 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         _ => {
             let symbol = Fields::required("symbol", fields.text("symbol")?)?;
             let id = instrument(&app.state(), &symbol)?.terms.instrument;
+            if listens.is_some() && app.state().ledger.contracts.is_removed(id) {
+                let detail =
+                    "the contract is settled, and has no channels any more: ask for its history over HTTP";
+                return Err(Problem::not_found(Code::UnknownSymbol, detail).of("symbol"));
+            }
             match channel {
                 "book" => Topic::Book(id),
                 "ticker" => Topic::Ticker(id),

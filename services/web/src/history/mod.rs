@@ -88,6 +88,8 @@ pub(crate) enum LogKey {
     Audit,
     /// The full strings of client order ids that do not fit in 20 bytes.
     OrderIds,
+    /// Every change of a participant's positions in contracts.
+    Positions(ParticipantId),
 }
 
 impl LogKey {
@@ -106,6 +108,7 @@ impl LogKey {
             Self::AccountChanges(participant) => format!("accounts-{participant}"),
             Self::AccountMetadata(participant) => format!("metadata-{participant}"),
             Self::ShortPostings(participant) => format!("postings-{participant}"),
+            Self::Positions(participant) => format!("positions-{participant}"),
             Self::Details => "details".to_owned(),
             Self::Audit => "audit".to_owned(),
             Self::OrderIds => "ids-orders".to_owned(),

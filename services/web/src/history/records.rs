@@ -2,6 +2,7 @@
 //! are rewritten.
 
 use super::LogKey;
+use crate::contracts::PositionRecord;
 use crate::order_ids::EnteredId;
 use crate::wallet::{FurtherEntry, Posting, ShortPosting};
 use market::Candle;
@@ -114,6 +115,7 @@ impl LogKey {
             // The other `ids-*` files belong to the transfer index and must not be trimmed.
             "ids" if owner == "orders" => (size_of::<EnteredId>(), offset_of!(EnteredId, at)),
             "movements" => (size_of::<AccountMovement>(), offset_of!(AccountMovement, at)),
+            "positions" => (size_of::<PositionRecord>(), offset_of!(PositionRecord, at)),
             "entries" => (size_of::<FurtherEntry>(), offset_of!(FurtherEntry, movement.at)),
             "ledger" => (size_of::<Posting>(), offset_of!(Posting, at)),
             _ => return None,
@@ -131,6 +133,7 @@ impl LogKey {
             Self::Executions(_) => size_of::<HistoricExecution>(),
             Self::OrderUpdates(_) => size_of::<OrderUpdate>(),
             Self::Movements(_) => size_of::<AccountMovement>(),
+            Self::Positions(_) => size_of::<PositionRecord>(),
             Self::Postings(_) => size_of::<Posting>(),
             Self::FurtherEntries(_) => size_of::<FurtherEntry>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),
@@ -269,6 +272,8 @@ pub(crate) enum MovementKind {
     Correction = 5,
     /// Money was transferred from or to another account.
     Transfer = 6,
+    /// A contract's pool paid a position at the final price.
+    Settlement = 7,
 }
 
 /// A change of an account's money or shares.
@@ -282,8 +287,10 @@ pub(crate) struct AccountMovement {
     /// The currency; 0 for shares.
     pub(crate) currency: CurrencyId,
     pub(crate) kind: MovementKind,
+    /// The contract that was settled; 0 for other kinds.
+    pub(crate) settled: InstrumentId,
     /// Zero.
-    pub(crate) reserved: [u8; 5],
+    pub(crate) reserved: u8,
     /// The change, which is negative for a debit.
     pub(crate) amount: i128,
     /// The resulting balance, including reserved amounts.

@@ -10,9 +10,10 @@ use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
 use client::{
-    Answer, CancelOrder, Client, ConditionalOrder, ConditionalReplace, Config, Connector, Error,
-    ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations,
-    Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
+    Answer, AttributeValue, AttributedOrder, AttributedReplace, CancelOrder, Client, ConditionalOrder,
+    ConditionalReplace, Config, Connector, Error, ExecutionKind, ExecutionReport, IdempotentMassCancel,
+    MassCancel, NewOrder, OperationResult, Operations, Outcome, RejectCode, ReplaceOrder, Report, Request,
+    Stream,
 };
 use std::io;
 use std::sync::Arc;
@@ -195,6 +196,40 @@ fn message(
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) =
         (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
+    // Only gateways of rules 10 and later know the messages with a list of attributes, and no order has a newer
+    // attribute before those rules are active.
+    if let RequestKind::New(order, _)
+    | RequestKind::NewForAmount(order, ..)
+    | RequestKind::Replace(_, order, ..) = kind
+        && order.attributes.iter().any(|(attribute, _)| attribute.since.has_contracts())
+    {
+        let named = order.attributes.restated().iter();
+        let attributes = named.map(|(attribute, value)| AttributeValue::new(attribute, value)).collect();
+        let new = AttributedOrder {
+            account,
+            on_behalf_of,
+            ..AttributedOrder::new(request_id, order.requested().into(), attributes)
+        };
+        return Some(match kind {
+            RequestKind::Replace(original, ..) => {
+                let AttributedOrder { terms, short_sale, attributes, parties, request_id, .. } = new;
+                let original_id = text(original);
+                AttributedReplace {
+                    terms,
+                    order_id,
+                    on_behalf_of,
+                    short_sale,
+                    attributes,
+                    parties,
+                    request_id,
+                    original_id,
+                }
+                .into()
+            }
+            RequestKind::NewForAmount(.., (amount, _)) => AttributedOrder { amount, ..new }.into(),
+            _ => new.into(),
+        });
+    }
     // Gateways of release 0.5.0 lack the messages with a list of attributes, so these conditions use their own.
     if let RequestKind::New(order, _) | RequestKind::Replace(_, order, ..) = kind
         && let named = order.attributes.restated()

@@ -81,7 +81,7 @@ struct Replay {
     orders: OrderManager,
     value_dates: ValueDateTracker,
     names: BTreeMap<AccountId, String>,
-    /// The balances of the house accounts as far as they are summed.
+    /// The balances of the house accounts and the contracts' pools as far as they are summed.
     house: BTreeMap<(Holder, Asset), i128>,
     sums: PeriodSums,
     until: Option<Outbound>,
@@ -137,15 +137,15 @@ impl Replay {
         }
     }
 
-    fn add_movements(&mut self, event: &Event<'_>, data: &EventData<'_>, value_date: Option<Nanos>) {
+    fn add_movements(&mut self, event: &Event<'_>, value_date: Option<Nanos>) {
         let LastEvent { event: seq, time, .. } = self.last;
         let booked =
             self.resets.iter().filter(|(reset, _)| seq < *reset).fold(time, |time, (_, new)| time.min(*new));
         let transaction_id = || {
-            let id = match data {
-                EventData::MoneyTransferred(body) => body.id,
-                EventData::LegPosted(body) => body.id,
-                EventData::HoldResolved(body) => body.hold,
+            let id = match event.data() {
+                Ok(EventData::MoneyTransferred(body)) => body.id,
+                Ok(EventData::LegPosted(body)) => body.id,
+                Ok(EventData::HoldResolved(body)) => body.hold,
                 _ => return String::new(),
             };
             event.attachments().string_of(id).to_string()
@@ -165,7 +165,13 @@ impl Replay {
                 Asset::Currency(id) => self.ledger.house.get(&id).copied().unwrap_or((0, 0)),
                 Asset::Shares(id) => (self.ledger.deposited_shares.get(&id).copied().unwrap_or(0), 0),
             };
-            for (holder, balance) in [(Holder::Bank, -deposited), (Holder::Fees, fees)] {
+            let pool = self
+                .ledger
+                .changed_pool
+                .and_then(|id| Some((Holder::Pool(id), self.ledger.contracts.get(id)?.pool.0)));
+            for (holder, balance) in
+                [(Holder::Bank, -deposited), (Holder::Fees, fees)].into_iter().chain(pool)
+            {
                 let amount = balance - self.house.insert((holder, asset), balance).unwrap_or(0);
                 self.sums.add(Entry { holder, amount, ..entry }, String::new);
             }
@@ -193,7 +199,9 @@ impl View for Replay {
                 self.names.insert(body.account, event.attachments().string_of(body.name.to_id()).to_string());
             }
             let value_date = self.value_dates.apply(event, &data, self.ledger.participant_of(header.session));
-            self.add_movements(event, &data, value_date);
+            self.add_movements(event, value_date);
+        } else if event.contract().is_some() {
+            self.add_movements(event, None);
         }
         self.orders.apply(event).map(drop)
     }

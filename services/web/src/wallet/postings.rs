@@ -11,7 +11,9 @@ use std::collections::BinaryHeap;
 use std::io;
 use std::ops::{ControlFlow, Range};
 use wire::batch::RefusalDetail;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
+use wire::{
+    AccountId, AccountName, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, Outbound, ParticipantId,
+};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Why a balance has changed.
@@ -48,6 +50,8 @@ pub(crate) enum PostingKind {
     Fee = 14,
     /// A trade was busted or corrected.
     Correction = 15,
+    /// A position in a contract was paid at the final price.
+    Settlement = 16,
 }
 
 /// When a custodian pays from another participant's account, the debit posting is also copied to the
@@ -101,7 +105,7 @@ pub(crate) struct Posting {
     /// The participant that made the request. For a post, void or expiry, the one that placed the hold.
     pub(crate) requester: ParticipantId,
     /// For a post, void or expiry: the record number of the hold's posting in `requester`'s log, plus one.
-    /// For a trade's posting: the trade id. Otherwise 0.
+    /// For a trade's posting: the trade id. For a settlement: the contract's id. Otherwise 0.
     pub(crate) held: u64,
     /// The hash by which the engine recognises a retry of the request. It is 0 before rules version 6.
     pub(crate) fingerprint: u64,
@@ -163,6 +167,11 @@ impl Posting {
             .then_some(self.held)
     }
 
+    /// The contract whose settlement caused this posting, or 0.
+    pub(crate) fn settled(&self) -> InstrumentId {
+        InstrumentId(if self.kind == PostingKind::Settlement { self.held as u32 } else { 0 })
+    }
+
     /// The more specific cause of a rejection, if any.
     pub(crate) fn rejection_detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
@@ -176,9 +185,11 @@ impl Posting {
 
     /// The change of the total balance, which is 0 if the posting only reserves or releases money.
     pub(super) fn change(&self) -> i128 {
-        use PostingKind::{Correction, Deposit, Fee, Leg, Post, Trade, Transfer, Withdrawal};
-        let moves_money =
-            matches!(self.kind, Deposit | Withdrawal | Transfer | Post | Leg | Trade | Fee | Correction);
+        use PostingKind::{Correction, Deposit, Fee, Leg, Post, Settlement, Trade, Transfer, Withdrawal};
+        let moves_money = matches!(
+            self.kind,
+            Deposit | Withdrawal | Transfer | Post | Leg | Trade | Fee | Correction | Settlement
+        );
         if moves_money { self.amount.0 } else { 0 }
     }
 

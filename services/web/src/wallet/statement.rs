@@ -52,6 +52,7 @@ impl Posting {
             PostingKind::Trade => MovementKind::Trade,
             PostingKind::Fee => MovementKind::Fee,
             PostingKind::Correction => MovementKind::Correction,
+            PostingKind::Settlement => MovementKind::Settlement,
             _ => return None,
         };
         Some(AccountMovement {
@@ -60,7 +61,8 @@ impl Posting {
             instrument: InstrumentId(0),
             currency: self.currency,
             kind,
-            reserved: [0; 5],
+            settled: self.settled(),
+            reserved: 0,
             amount: { self.amount }.0,
             balance: { self.available }.0 + { self.withheld }.0,
             trade: TradeId(self.trade().unwrap_or(0)),

@@ -1,17 +1,21 @@
-//! Applies orders and trades to client-opened accounts, using the balances that the events carry. A trade
-//! creates postings. Reserving or releasing funds for an order only updates the balance.
+//! Applies orders, trades and settlements to client-opened accounts, using the balances that the events carry. A
+//! trade or settlement creates postings. Reserving or releasing funds for an order only updates the balance.
 
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, MovementKind};
 use crate::ledger::Ledger;
 use orders::OrderManager;
+use wire::contracts::ContractEvent;
 use wire::market::Balances;
 use wire::terms::Side;
 use wire::{AccountId, CurrencyId, Event, EventData, InstrumentId, Money};
 
-/// The account and the instrument of an event about an order or a trade.
-fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
-    let order = match data {
+/// The account and the instrument of an event about an order, a trade or a settlement.
+fn subject(event: &Event<'_>) -> Option<(AccountId, InstrumentId)> {
+    if let Some(ContractEvent::PositionSettled(body)) = event.contract() {
+        return Some((body.account, body.instrument));
+    }
+    let order = match event.data().ok()? {
         EventData::Accepted(body) => body.order,
         EventData::Filled(body) => body.order,
         EventData::Cancelled(body) => body.order,
@@ -28,10 +32,10 @@ fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
 /// Whether this is the buy-side event for the bust or correction of a self-trade within one account. The
 /// engine settles both sides before it reports either, so this event's balances already include the effect of
 /// the sell-side event that follows.
-fn has_balances_of_both_sides(data: &EventData<'_>, orders: &OrderManager) -> bool {
-    let report = match data {
-        EventData::TradeBusted(body) => body.trade,
-        EventData::TradeCorrected(body) => body.trade,
+fn has_balances_of_both_sides(event: &Event<'_>, orders: &OrderManager) -> bool {
+    let report = match event.data() {
+        Ok(EventData::TradeBusted(body)) => body.trade,
+        Ok(EventData::TradeCorrected(body)) => body.trade,
         _ => return false,
     };
     let seller = orders.execution(report.trade).and_then(|trade| trade.party(Side::Sell));
@@ -45,7 +49,7 @@ impl Wallet {
         Some(funds.available.0 + funds.withheld.0)
     }
 
-    /// Applies an order or trade event that carries a client-opened account's balances. `ledger` must have
+    /// Applies an order, trade or settlement event that carries a client-opened account's balances. `ledger` must have
     /// applied the event already.
     pub(crate) fn apply_order(
         &mut self,
@@ -56,33 +60,34 @@ impl Wallet {
     ) -> Option<()> {
         let header = event.header();
         let Balances { quote, base } = event.attachments().value().filter(|_| header.copied().is_none())?;
-        let data = event.data().ok()?;
-        let (account, instrument) = subject(&data)?;
+        let (account, instrument) = subject(event)?;
         let (owner, terms) = (self.accounts.owner_of(account)?, orders.instrument(instrument)?.terms);
         let base = ledger.markets.base(instrument).map(|currency| (currency, base));
         for (currency, [mut available, withheld]) in [(terms.currency, quote)].into_iter().chain(base) {
             let changes = ledger.settlements.iter().filter(|change| { change.currency } == currency);
             let mut still_to_come: i128 = changes.clone().map(|change| change.amount).sum();
-            if has_balances_of_both_sides(&data, orders)
+            if has_balances_of_both_sides(event, orders)
                 && let Some(before) = self.total(account, currency)
             {
                 available = Money(before + still_to_come - withheld.0);
             }
             for change in changes {
                 still_to_come -= change.amount;
+                let (kind, held) = match change.kind {
+                    MovementKind::Fee => (PostingKind::Fee, change.trade.0),
+                    MovementKind::Correction => (PostingKind::Correction, change.trade.0),
+                    MovementKind::Settlement => (PostingKind::Settlement, instrument.0.into()),
+                    _ => (PostingKind::Trade, change.trade.0),
+                };
                 let posting = Posting {
                     account,
                     currency,
-                    kind: match change.kind {
-                        MovementKind::Fee => PostingKind::Fee,
-                        MovementKind::Correction => PostingKind::Correction,
-                        _ => PostingKind::Trade,
-                    },
+                    kind,
                     amount: Money(change.amount),
                     available: Money(available.0 - still_to_come),
                     withheld,
                     requester: owner,
-                    held: change.trade.0,
+                    held,
                     ..Posting::blank(header.timestamp, header.outbound)
                 };
                 let number = history.end(LogKey::Postings(owner));

@@ -4,7 +4,7 @@ use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
 use crate::history::{AccountMovement, LogKey, MovementKind};
-use crate::json::{amount, millis};
+use crate::json::{amount, contract_symbol, millis};
 use crate::state::ExchangeState;
 use crate::wallet::{Details, DetailsLog, Entries, Funds, FurtherEntry, Posting, PostingKind};
 use serde::Serialize;
@@ -226,6 +226,8 @@ pub(crate) enum PostingType {
     Fee,
     /// The exchange has busted or corrected a trade.
     Correction,
+    /// Paid for a position in a contract at its final price.
+    Settlement,
 }
 
 /// A request's metadata, value date and links to reversals.
@@ -352,6 +354,9 @@ pub(crate) struct PostingView {
     /// The id of the trade that caused this posting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) trade_id: Option<String>,
+    /// The contract of a settlement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) symbol: Option<String>,
     #[serde(flatten)]
     pub(crate) annotations: Annotations,
 }
@@ -408,6 +413,7 @@ impl PostingView {
                 MovementKind::Fee => PostingType::Fee,
                 MovementKind::Correction => PostingType::Correction,
                 MovementKind::Transfer => PostingType::Transfer,
+                MovementKind::Settlement => PostingType::Settlement,
             },
             currency: code(state, currency),
             amount: amount_of(state, currency, Money(amount)),
@@ -421,6 +427,7 @@ impl PostingView {
             reference: None,
             to_cluster: None,
             trade_id: (trade.0 != 0).then(|| trade.to_string()),
+            symbol: contract_symbol(state, movement.settled),
             annotations: Annotations::default(),
         }
     }
@@ -440,6 +447,7 @@ impl PostingView {
             PostingKind::Trade => PostingType::Trade,
             PostingKind::Fee => PostingType::Fee,
             PostingKind::Correction => PostingType::Correction,
+            PostingKind::Settlement => PostingType::Settlement,
             PostingKind::ForeignLeg | PostingKind::Rejected | PostingKind::Executed => return None,
         };
         let (currency, other) = (posting.currency, posting.other);
@@ -464,6 +472,7 @@ impl PostingView {
             reference: own_reference(posting),
             to_cluster: cluster_of(state, posting),
             trade_id: posting.trade().map(|trade| trade.to_string()),
+            symbol: contract_symbol(state, posting.settled()),
             annotations: Annotations::of(state, posting),
         })
     }

@@ -29,7 +29,7 @@ pub(super) fn of(reason: RejectReason) -> Problem {
         R::AccountInUse => Problem::new(
             StatusCode::CONFLICT,
             Code::AccountInUse,
-            "the account has money or open holds: empty it before you close it. GET /v1/wallet/holds?to_account= lists the holds towards it, which their payers or the exchange can void",
+            "the account has money, positions or open holds: empty it before you close it. GET /v1/wallet/holds?to_account= lists the holds towards it, which their payers or the exchange can void",
         ),
         R::UnknownCurrency => rejected(Code::UnknownCurrency, "there is no such currency"),
         R::AlreadyDefined => {

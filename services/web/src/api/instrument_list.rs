@@ -1,0 +1,108 @@
+//! Filters and pages the lists of instruments and tickers.
+//!
+//! Contracts come after all other instruments. A cursor is the number of the last entry that a page has examined:
+//! other instruments count from 1, and contracts from `FIRST_CONTRACT`.
+
+use super::fields::Fields;
+use super::problem::Problem;
+use super::{PageSize, instrument};
+use crate::contracts::{ContractState, ListedContract};
+use crate::state::ExchangeState;
+use orders::Instrument;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+const FIRST_CONTRACT: usize = 1 << 16;
+/// The most contracts in a page without `limit`. Such a page has all other instruments, as released clients expect.
+const MAX_CONTRACTS: usize = 1_000;
+/// The most entries whose texts are searched for one page, because no event is applied meanwhile.
+const MAX_SEARCHED: usize = 10_000;
+
+/// The kind of an instrument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum InstrumentKind {
+    /// A seller delivers shares or an asset.
+    Spot,
+    /// Anyone may sell first, and positions end in a payment.
+    Contract,
+}
+
+/// The parameters of a list of instruments.
+pub(crate) struct InstrumentQuery {
+    symbol: Option<String>,
+    with_delisted: bool,
+    kind: Option<InstrumentKind>,
+    state: Option<ContractState>,
+    /// In ASCII lower case.
+    search: Option<String>,
+    limit: Option<usize>,
+    after: usize,
+}
+
+impl InstrumentQuery {
+    /// Reads a query and ignores unknown parameters, as earlier releases did in the lists of instruments.
+    pub(crate) fn of_lenient(query: Option<&str>) -> Result<Self, Problem> {
+        const NAMES: [&str; 7] = ["symbol", "includeDelisted", "kind", "state", "search", "limit", "after"];
+        Self::read(Fields::of_query_where(query, |name| NAMES.contains(&name))?)
+    }
+
+    pub(super) fn read(mut fields: Fields) -> Result<Self, Problem> {
+        let kinds = [("spot", InstrumentKind::Spot), ("contract", InstrumentKind::Contract)];
+        let query = Self {
+            symbol: fields.text("symbol")?,
+            with_delisted: fields
+                .word("includeDelisted", &[("true", true), ("false", false)])?
+                .unwrap_or(true),
+            kind: fields.word("kind", &kinds)?,
+            state: fields.word("state", &ContractState::NAMES)?,
+            search: fields.text("search")?.map(|text| text.to_ascii_lowercase()),
+            limit: fields.has("limit").then(|| PageSize::limit(&mut fields)).transpose()?,
+            after: fields.id("after")?.map_or(0, |after| usize::try_from(after).unwrap_or(usize::MAX)),
+        };
+        fields.finish()?;
+        Ok(query)
+    }
+
+    fn matches(&self, state: &ExchangeState, found: &Instrument, contract: Option<&ListedContract>) -> bool {
+        let has_text = |part: &str| {
+            let has_part = |text: &str| text.to_ascii_lowercase().contains(part);
+            has_part(&{ found.terms.symbol }.to_string())
+                || contract.is_some_and(|it| has_part(&it.description))
+        };
+        self.kind.is_none_or(|kind| (kind == InstrumentKind::Contract) == contract.is_some())
+            && self.state.is_none_or(|wanted| contract.map(ContractState::of) == Some(wanted))
+            && (self.with_delisted || !state.ledger.markets.of(&found.terms).is_delisted)
+            && self.search.as_deref().is_none_or(has_text)
+    }
+
+    /// The instruments of the page, and the cursor of the next one. With a symbol, the other parameters do not apply.
+    pub(crate) fn page(&self, state: &ExchangeState) -> Result<(Vec<Instrument>, Option<String>), Problem> {
+        if let Some(symbol) = &self.symbol {
+            return Ok((vec![*instrument(state, symbol)?], None));
+        }
+        let others = state.orders.instruments().filter(|found| !{ found.terms.instrument }.is_contract());
+        let others = (1..).zip(others).skip(self.after).map(|(number, found)| (number, found, None));
+        let (table, first) = (&state.ledger.contracts, self.after.saturating_sub(FIRST_CONTRACT - 1));
+        let contracts: Box<dyn Iterator<Item = _>> = if self.state == Some(ContractState::Removed) {
+            Box::new(table.all().iter().enumerate().skip(first))
+        } else {
+            Box::new(table.existing(first))
+        };
+        let contracts = contracts.filter_map(|(index, listed)| {
+            Some((FIRST_CONTRACT + index, state.orders.instrument(listed.terms.instrument)?, Some(listed)))
+        });
+        let (mut page, mut counted) = (Vec::new(), 0);
+        for (searched, (number, found, contract)) in others.chain(contracts).enumerate() {
+            let matches = self.matches(state, found, contract);
+            counted += usize::from(matches && (self.limit.is_some() || contract.is_some()));
+            if counted > self.limit.unwrap_or(MAX_CONTRACTS)
+                || self.search.is_some() && searched == MAX_SEARCHED
+            {
+                return Ok((page, Some((number - 1).to_string())));
+            }
+            page.extend(matches.then_some(*found));
+        }
+        Ok((page, None))
+    }
+}

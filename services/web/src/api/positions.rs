@@ -1,0 +1,80 @@
+//! The positions in contracts of an API key's owner.
+
+use super::fields::Fields;
+use super::guard::Trader;
+use super::problem::Problem;
+use super::reads::charge_search;
+use super::{PageSize, entry, errors, instrument_if_given, json};
+use crate::app::App;
+use crate::contracts::{ContractPosition, PositionKey, PositionRecord};
+use crate::history::MAX_SEARCHED;
+use axum::extract::{RawQuery, State};
+use axum::response::Response;
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::{AccountId, InstrumentId};
+
+/// A page of positions in contracts.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ContractPositions {
+    /// The open positions, by account.
+    positions: Vec<ContractPosition>,
+    /// The next page's cursor: pass it as `after`. Null on the last page.
+    next: Option<String>,
+}
+
+/// A cursor names the first position of its page, with the account in the upper half.
+fn cursor_of(record: &PositionRecord) -> u64 {
+    u64::from(record.account.0) << u32::BITS | u64::from(record.instrument.0)
+}
+
+fn key_of(cursor: u64) -> PositionKey {
+    (AccountId((cursor >> u32::BITS) as u32), InstrumentId(cursor as u32))
+}
+
+/// Lists the open positions in contracts.
+#[utoipa::path(
+    get, path = "/v1/position", tag = "account", operation_id = "listPositions",
+    params(
+        ("symbol" = Option<String>, Query, description = "only those in this contract"),
+        ("account" = Option<String>, Query, description = "only those of this account"),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
+        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,20}$"),
+    ),
+    responses(
+        (status = 200, description = "those of all accounts of this key's owner", body = ContractPositions),
+        (status = 422, description = "the owner has no such account"),
+        errors::UnknownSymbol, errors::CatchingUp,
+    ),
+)]
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let (symbol, account) = (fields.text("symbol")?, fields.text("account")?);
+    let (limit, first) = (PageSize::limit(&mut fields)?, key_of(fields.id("after")?.unwrap_or(0)));
+    fields.finish()?;
+    let (mut records, mut searched, mut next) = (Vec::new(), 0, None);
+    {
+        let state = app.state();
+        let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
+        let instrument = instrument_if_given(&state, symbol.as_deref())?;
+        let account = account.map(|name| entry::read_account(&state, owner, &name)).transpose()?;
+        let all = state.positions_of(owner, first.max((account.unwrap_or_default(), InstrumentId(0))));
+        for record in all.take_while(|record| account.is_none_or(|account| account == { record.account })) {
+            let is_asked = instrument.is_none_or(|id| id == { record.instrument });
+            if is_asked && records.len() == limit || searched == MAX_SEARCHED {
+                next = Some(cursor_of(&record).to_string());
+                break;
+            }
+            records.extend(is_asked.then_some(record));
+            searched += 1;
+        }
+    }
+    charge_search(&app, trader, searched as u64);
+    let positions = app.show(&records, ContractPosition::of).into_iter().flatten().collect();
+    Ok(json(&ContractPositions { positions, next }))
+}

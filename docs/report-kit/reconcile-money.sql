@@ -15,9 +15,12 @@ base AS (
 moved AS (
     SELECT account, currency, precise(amount, exact, 'amount') AS money FROM transfers
     WHERE currency IS NOT NULL AND log_sequence <= (SELECT max(log_sequence) FROM held)
-    UNION ALL SELECT buyer_account, currency, -precise(value, exact, 'value') - precise(buyer_fee, exact, 'buyer_fee')
+    UNION ALL SELECT buyer_account, currency,
+        -- In a contract, each side pays into the pool or is paid out of it.
+        coalesce(precise(buyer_amount, exact, 'buyer_amount'), -precise(value, exact, 'value')) - precise(buyer_fee, exact, 'buyer_fee')
     FROM known WHERE currency IS NOT NULL AND what <> 'bust'
-    UNION ALL SELECT seller_account, currency, precise(value, exact, 'value') - precise(seller_fee, exact, 'seller_fee')
+    UNION ALL SELECT seller_account, currency,
+        coalesce(precise(seller_amount, exact, 'seller_amount'), precise(value, exact, 'value')) - precise(seller_fee, exact, 'seller_fee')
     FROM known WHERE currency IS NOT NULL AND what <> 'bust'
     UNION ALL SELECT buyer_account, base_currency, money FROM base
     UNION ALL SELECT seller_account, base_currency, -money FROM base

@@ -116,7 +116,7 @@ impl Cell for Amount {
     }
 }
 
-/// A client's metadata, converted lossily to UTF-8. FIX clients can send arbitrary bytes, but Parquet readers
+/// Free text, such as a client's metadata, converted lossily to UTF-8. FIX clients can send arbitrary bytes, but Parquet readers
 /// reject a file with invalid UTF-8.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Metadata<'a>(pub(crate) &'a [u8]);

@@ -2,6 +2,7 @@
 //! the current part (the range of events whose report files are still growing).
 
 use crate::cells::Amount;
+use crate::contracts::{ContractChange, ContractContext, PaidTrade};
 use crate::days::TradingDay;
 use crate::long_ids::Strings;
 use crate::parts::{FileRows, Folder, GrowingFile, PartWriter, StoreProgress, Table};
@@ -20,16 +21,22 @@ pub(crate) const VERSION: u32 = 1;
 persist_enum!(TradeAction { Trade = 1, Correction = 2, Bust = 3 });
 persist_enum!(OrderOutcome { Filled = 1, Cancelled = 2, Expired = 3, Refused = 4 });
 persist_enum!(Queue { Book = 1, Stops = 2, Close = 3 });
-persist_enum!(HouseAccount { Bank = 1, Fees = 2 });
-persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3 });
+persist_enum!(HouseAccount { Bank = 1, Fees = 2, Pools = 3 });
+persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3, Contracts = 6 });
 /// The tag for `transfers` rows that include details. Earlier releases wrote rows without them, tagged
 /// [`Table::Transfers`].
 const DETAILED_TRANSFERS: u8 = 4;
 /// The tag of orders with their attributes.
 const ATTRIBUTED_ORDERS: u8 = 5;
+/// The tags of trades with their payments, and of transfers with their settlements. Only the rows of a cluster with
+/// contracts get them, so that release 0.5.0 can read the checkpoints of any other.
+const PAID_TRADES: u8 = 7;
+const SETTLED_TRANSFERS: u8 = 8;
 
 persist!(Entry { entered, fees });
 persist!(AttributedOrder { order, attributes });
+persist!(ContractChange { terms, state, description });
+persist!(ContractContext { descriptions, payments });
 persist!(Folder { table, day, symbol });
 persist!(TradingDay { date, begin, end });
 persist!(StoreProgress { day, from, upto });
@@ -60,6 +67,7 @@ impl Persist for EndReason {
         match self {
             Self::Cancelled(reason) => (1_u8, *reason).save(to),
             Self::Refused(reason) => (2_u8, *reason).save(to),
+            Self::PositionShrank => 3_u8.save(to),
         }
     }
 
@@ -68,26 +76,46 @@ impl Persist for EndReason {
         match from.read::<u8>()? {
             1 => from.read().map(Self::Cancelled),
             2 => from.read().map(Self::Refused),
+            3 => Ok(Self::PositionShrank),
             _ => Err(wrong),
         }
     }
 }
 
+impl Persist for PaidTrade {
+    fn save(&self, to: &mut Vec<u8>) {
+        (self.trade, self.payments.as_deref().copied()).save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self { trade: from.read()?, payments: from.read::<Option<_>>()?.map(Box::new) })
+    }
+}
+
+/// Leaves out the settlement, which [`FileRows`] stores after all rows.
 impl Persist for Transfer {
     fn save(&self, to: &mut Vec<u8>) {
         (self.movement, self.details.as_deref().cloned()).save(to);
     }
 
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self { movement: from.read()?, details: from.read::<Option<_>>()?.map(Box::new) })
+        Ok(Self {
+            movement: from.read()?,
+            details: from.read::<Option<_>>()?.map(Box::new),
+            settlement: None,
+        })
     }
 }
 
 impl Persist for FileRows {
     fn save(&self, to: &mut Vec<u8>) {
         match self {
-            Self::Trades(rows) => {
+            Self::Trades(rows) if rows.iter().all(|row| row.payments.is_none()) => {
                 Table::Trades.save(to);
+                rows.iter().map(|row| row.trade).collect::<Vec<_>>().save(to);
+            }
+            Self::Trades(rows) => {
+                PAID_TRADES.save(to);
                 rows.save(to);
             }
             // Release 0.5.0 can read the checkpoint unless an order has attributes.
@@ -99,8 +127,17 @@ impl Persist for FileRows {
                 ATTRIBUTED_ORDERS.save(to);
                 rows.save(to);
             }
-            Self::Transfers(rows) => {
+            Self::Transfers(rows) if rows.iter().all(|row| row.settlement.is_none()) => {
                 DETAILED_TRANSFERS.save(to);
+                rows.save(to);
+            }
+            Self::Transfers(rows) => {
+                SETTLED_TRANSFERS.save(to);
+                rows.save(to);
+                rows.iter().for_each(|row| row.settlement.as_deref().copied().save(to));
+            }
+            Self::Contracts(rows) => {
+                Table::Contracts.save(to);
                 rows.save(to);
             }
         }
@@ -112,9 +149,21 @@ impl Persist for FileRows {
             return from.read().map(Self::Transfers);
         } else if tag == [ATTRIBUTED_ORDERS] {
             return from.read().map(Self::Orders);
+        } else if tag == [PAID_TRADES] {
+            return from.read().map(Self::Trades);
+        } else if tag == [SETTLED_TRANSFERS] {
+            let mut rows: Vec<Transfer> = from.read()?;
+            for row in &mut rows {
+                row.settlement = from.read::<Option<_>>()?.map(Box::new);
+            }
+            return Ok(Self::Transfers(rows));
         }
         match Reader::new(tag).read::<Table>()? {
-            Table::Trades => from.read().map(Self::Trades),
+            Table::Trades => {
+                let rows = from.read::<Vec<_>>()?.into_iter();
+                Ok(Self::Trades(rows.map(|trade| PaidTrade { trade, payments: None }).collect()))
+            }
+            Table::Contracts => from.read().map(Self::Contracts),
             Table::Orders => {
                 let rows = from.read::<Vec<_>>()?.into_iter();
                 Ok(Self::Orders(
@@ -123,7 +172,9 @@ impl Persist for FileRows {
             }
             Table::Transfers => {
                 let rows = from.read::<Vec<Movement>>()?.into_iter();
-                Ok(Self::Transfers(rows.map(|movement| Transfer { movement, details: None }).collect()))
+                Ok(Self::Transfers(
+                    rows.map(|movement| Transfer { movement, details: None, settlement: None }).collect(),
+                ))
             }
         }
     }
@@ -215,6 +266,10 @@ impl Reporter {
         self.parts.long_ids.drop_at.save(to);
         let of_files = self.parts.files.iter().map(|(folder, file)| (*folder, file.strings.clone()));
         of_files.collect::<Vec<_>>().save(to);
+        // Release 0.5.0 rejects a checkpoint with anything more.
+        if self.record_builder.contracts != ContractContext::default() {
+            self.record_builder.contracts.save(to);
+        }
     }
 
     /// Loads a checkpoint into a reporter that was created with the store's progress and has not applied any
@@ -232,6 +287,9 @@ impl Reporter {
             for (folder, strings) in from.read::<Vec<(Folder, Strings)>>()? {
                 self.parts.files.entry(folder).and_modify(|file| file.strings = strings);
             }
+        }
+        if !from.is_empty() {
+            self.record_builder.contracts = from.read()?;
         }
         from.finish()?;
         Ok(())
@@ -253,7 +311,7 @@ mod tests {
         let mut from = Reader::new(&bytes);
         let FileRows::Transfers(rows) = from.read().unwrap() else { panic!("another table") };
         from.finish().unwrap();
-        let [Transfer { movement, details: None }] = &rows[..] else { panic!("{rows:?}") };
+        let [Transfer { movement, details: None, .. }] = &rows[..] else { panic!("{rows:?}") };
         assert_eq!(
             (movement.account.0, movement.amount, movement.log.event.0),
             (7, Amount::of_column(12), 9)

@@ -13,6 +13,7 @@ use crate::table::TableData;
 use exchange::{Exchange, Replica};
 use follower::EventPosition;
 use persist::Bytes;
+use std::collections::BTreeMap;
 use wire::ClOrdId;
 use wire::event::OrderView;
 use wire::terms::Side;
@@ -61,6 +62,8 @@ pub fn files(
     for (account, instrument, holding) in exchange.holdings() {
         let Some(known) = exchange.instrument(instrument) else { continue };
         let (participant, name) = records.owner(account);
+        let entry_price =
+            instrument.is_contract().then(|| exchange.position(account, instrument).entry_price());
         positions.push(&Position {
             time,
             account,
@@ -72,6 +75,9 @@ pub fn files(
             open_sells: holding.open_sells,
             log,
             quantity_decimals: some(known.terms.quantity_decimals().into()),
+            entry_price: entry_price
+                .and_then(some)
+                .map(|price| Amount::price(price, known.terms.price_decimals)),
         });
     }
     let (books, range) = (books(exchange, time, log), EventRange { cluster, from: Outbound(1), upto });
@@ -96,11 +102,19 @@ fn strings(exchange: &Exchange) -> Strings {
 
 fn house_balances(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {
     let mut table = TableData::of::<HouseBalance>();
+    let mut pools = BTreeMap::<_, Money>::new();
+    for view in exchange.contracts() {
+        if let Some(known) = exchange.instrument(view.id) {
+            pools.entry(known.terms.currency).or_default().0 += view.pool.0;
+        }
+    }
     for (id, currency, decimals) in exchange.currencies() {
-        for (account, money) in [
+        let own = [
             (HouseAccount::Bank, Money(-exchange.deposited(id).0)),
             (HouseAccount::Fees, exchange.collected(id)),
-        ] {
+        ];
+        for (account, money) in own.into_iter().chain(pools.get(&id).map(|pool| (HouseAccount::Pools, *pool)))
+        {
             table.push(&HouseBalance {
                 time,
                 account,

@@ -4,7 +4,7 @@
 //! Events pass through these modules:
 //!
 //! - [`records`] and [`record_builder`] combine events into records, such as both sides of a trade or an
-//!   order's whole lifecycle;
+//!   order's whole lifecycle, and [`contracts`] adds what only contracts have;
 //! - [`parts`] assigns each record to a file and decides when to write it;
 //! - [`table`] and [`file`] hold a table in memory and encode it as Parquet;
 //! - [`store`] writes the files to a directory or a bucket.
@@ -35,6 +35,7 @@ mod bucket;
 pub mod cells;
 mod checkpoint;
 mod checksum;
+pub mod contracts;
 pub mod days;
 mod directory;
 pub mod end_of_day;

@@ -41,7 +41,7 @@ impl LongIds {
             .orders
             .open()
             .flat_map(|order| order.former_names.first().copied().into_iter().chain([order.view.cl_ord_id]));
-        let traded = records.trades.iter().flat_map(|trade| keys(Record::Trade(trade))).flatten();
+        let traded = records.trades.iter().flat_map(|trade| keys(Record::Trade(trade, None))).flatten();
         self.strings = open.chain(traded).filter_map(|key| all.remove_entry(&key)).collect();
         // This garbage collection scans all open orders and remembered trades. Run the next one only after at
         // least that many new strings, so that the amortised cost per string is constant.
@@ -58,7 +58,8 @@ impl LongIds {
 
 fn keys(record: Record<'_>) -> [Option<ClOrdId>; 3] {
     match record {
-        Record::Trade(row) => [Some(row.buyer.client_order), Some(row.seller.client_order), None],
+        Record::Contract(_) => [None; 3],
+        Record::Trade(row, _) => [Some(row.buyer.client_order), Some(row.seller.client_order), None],
         Record::Order(crate::records::AttributedOrder { order: row, .. }) => {
             [Some(row.client_order), row.first_client_order, row.request]
         }

@@ -13,10 +13,11 @@
 //!   has caught up with the existing files. So no visible record disappears, and no stale file is left behind
 //!   by a shorter part.
 
+use crate::contracts::{ContractChange, PaidTrade};
 use crate::days::{TradingDay, TradingDays};
 use crate::file::{self, EventRange};
 use crate::long_ids::{LongIds, Strings};
-use crate::records::{AttributedOrder, Record, Trade, Transfer};
+use crate::records::{AttributedOrder, Record, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
 use follower::EventPosition;
@@ -44,11 +45,13 @@ pub enum Table {
     Orders,
     /// Deposits, withdrawals and transfers of money or shares.
     Transfers,
+    /// The changes of contracts' terms and states.
+    Contracts,
 }
 
 impl Table {
     /// Every table built from events.
-    pub const ALL: [Self; 3] = [Self::Trades, Self::Orders, Self::Transfers];
+    pub const ALL: [Self; 4] = [Self::Trades, Self::Orders, Self::Transfers, Self::Contracts];
 
     /// The table's top-level folder name.
     #[must_use]
@@ -57,6 +60,7 @@ impl Table {
             Self::Trades => "trades",
             Self::Orders => "orders",
             Self::Transfers => "transfers",
+            Self::Contracts => "contracts",
         }
     }
 }
@@ -75,7 +79,7 @@ impl fmt::Display for Folder {
         let Self { table, day, symbol } = self;
         write!(f, "{}/day={day}", table.name())?;
         match symbol {
-            _ if *table == Table::Transfers => Ok(()),
+            _ if matches!(table, Table::Transfers | Table::Contracts) => Ok(()),
             None => f.write_str("/symbol=__HIVE_DEFAULT_PARTITION__"),
             Some(symbol) => {
                 f.write_str("/symbol=")?;
@@ -170,25 +174,30 @@ pub enum Task {
 /// A file's records in row form. With many small files, this takes less memory than keeping columns.
 #[derive(Clone, Debug)]
 pub(crate) enum FileRows {
-    Trades(Vec<Trade>),
+    Trades(Vec<PaidTrade>),
     Orders(Vec<AttributedOrder>),
     Transfers(Vec<Transfer>),
+    Contracts(Vec<ContractChange>),
 }
 
 impl FileRows {
     fn of(record: Record<'_>) -> Self {
         match record {
-            Record::Trade(_) => Self::Trades(Vec::new()),
+            Record::Trade(..) => Self::Trades(Vec::new()),
             Record::Order(_) => Self::Orders(Vec::new()),
             Record::Transfer(_) => Self::Transfers(Vec::new()),
+            Record::Contract(_) => Self::Contracts(Vec::new()),
         }
     }
 
     fn push(&mut self, record: Record<'_>) {
         match (self, record) {
-            (Self::Trades(rows), Record::Trade(row)) => rows.push(*row),
+            (Self::Trades(rows), Record::Trade(&trade, payments)) => {
+                rows.push(PaidTrade { trade, payments: payments.copied().map(Box::new) });
+            }
             (Self::Orders(rows), Record::Order(row)) => rows.push(row.clone()),
             (Self::Transfers(rows), Record::Transfer(row)) => rows.push(row.clone()),
+            (Self::Contracts(rows), Record::Contract(row)) => rows.push(row.clone()),
             _ => unreachable!("a file has the records of its table"),
         }
     }
@@ -206,6 +215,7 @@ impl GrowingFile {
             FileRows::Trades(rows) => table(rows, &self.strings),
             FileRows::Orders(rows) => table(rows, &self.strings),
             FileRows::Transfers(rows) => table(rows, &self.strings),
+            FileRows::Contracts(rows) => table(rows, &self.strings),
         };
         let bytes = file::write(&table, range).expect("a table has the columns of its rows");
         File { path: format!("{folder}/{:020}.parquet", range.from.0), bytes: bytes.into() }
@@ -346,9 +356,10 @@ impl PartWriter {
     /// Adds a record of the current event.
     pub fn add(&mut self, record: Record<'_>) {
         let (table, symbol) = match record {
-            Record::Trade(row) => (Table::Trades, Some(row.symbol)),
+            Record::Trade(row, _) => (Table::Trades, Some(row.symbol)),
             Record::Order(row) => (Table::Orders, row.order.symbol),
             Record::Transfer(_) => (Table::Transfers, None),
+            Record::Contract(_) => (Table::Contracts, None),
         };
         let Some(day) = self.day.filter(|_| self.place.outbound >= self.from) else { return };
         let file = self.files.entry(Folder { table, day: day.date, symbol });

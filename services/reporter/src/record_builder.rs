@@ -2,6 +2,7 @@
 //! transfer.
 
 use crate::cells::Amount;
+use crate::contracts::ContractContext;
 use crate::records::{
     AttributedOrder, EndReason, LogReference, Movement, Order, OrderOutcome, Party, Record, Trade,
     TradeAction, Transfer,
@@ -13,6 +14,7 @@ use orders::{
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 use wire::attributes::{Attribute, OrderAttributes};
+use wire::contracts::PositionShrank;
 use wire::event::{EventHeader, OrderStatus, OrderView, Rejected, TradeSide};
 use wire::stops::{StopLoss, TrailedStop};
 use wire::terms::{Checks, EngineLimit, OperatorAction, PostOnly, Side, Transfer as Way, TransferMode};
@@ -51,6 +53,7 @@ pub struct RecordBuilder {
     pub(crate) opened: (AccountId, Vec<ParticipantId>),
     pub(crate) sessions: BTreeMap<SessionId, ParticipantId>,
     pub(crate) transfers: TransferTracker,
+    pub(crate) contracts: ContractContext,
 }
 
 /// Why an event cannot be turned into records.
@@ -89,6 +92,7 @@ impl RecordBuilder {
             opened: (AccountId(0), Vec::new()),
             sessions: BTreeMap::new(),
             transfers: TransferTracker::default(),
+            contracts: ContractContext::default(),
         }
     }
 
@@ -99,6 +103,7 @@ impl RecordBuilder {
     pub fn apply(&mut self, event: &Event<'_>, out: &mut dyn FnMut(Record<'_>)) -> Result<(), RecordError> {
         let header = event.header();
         let outcome = self.orders.apply(event)?;
+        self.apply_contract(event, out);
         match outcome {
             Outcome::Opened { order, .. } => {
                 self.entries.insert(order.order, Entry { entered: header.timestamp, fees: Amount::ZERO });
@@ -115,7 +120,7 @@ impl RecordBuilder {
                     self.finish(event, after.order, out);
                 }
             }
-            Outcome::InstrumentChanged(_) => {}
+            Outcome::InstrumentChanged(id) => self.record_description(event, id),
             Outcome::Nothing if header.copied().is_none() => self.apply_other(event, out),
             Outcome::Nothing => {}
         }
@@ -159,9 +164,10 @@ impl RecordBuilder {
     }
 
     /// The currency in which trades of an instrument are settled, and its decimals.
-    fn currency(&self, instrument: InstrumentId) -> Option<(CurrencyCode, u8)> {
+    pub(crate) fn currency(&self, instrument: InstrumentId) -> Option<(CurrencyCode, u8)> {
         let terms = self.orders.instrument(instrument)?.terms;
-        (terms.checks == Checks::Funds).then(|| self.currencies.get(&{ terms.currency }).copied())?
+        (terms.checks == Checks::Funds || instrument.is_contract())
+            .then(|| self.currencies.get(&{ terms.currency }).copied())?
     }
 
     fn filled(
@@ -177,9 +183,10 @@ impl RecordBuilder {
         {
             entry.fees.add_fee(Amount::money(body.fee, decimals));
         }
+        self.contracts.record_fill(event, after.terms.side, decimals);
         let execution = self.orders.execution(trade).copied();
         if let Some(trade) = execution.and_then(|execution| self.trade(event.header(), &execution)) {
-            out(Record::Trade(&trade));
+            out(Record::Trade(&trade, self.contracts.payments.take().as_ref()));
             if self.trades.len() == self.capacity {
                 self.trades.pop_front();
             }
@@ -291,7 +298,7 @@ impl RecordBuilder {
             known.changed = Some(header.timestamp);
             (known.changed_by, known.changed_why) = operator(&act);
             known.log = log(header);
-            out(Record::Trade(known));
+            out(Record::Trade(known, None));
         }
         Ok(())
     }
@@ -303,6 +310,9 @@ impl RecordBuilder {
         };
         let header = event.header();
         let (reason, request) = match event.data() {
+            _ if event.attachments().value::<PositionShrank>().is_some() => {
+                (Some(EndReason::PositionShrank), None)
+            }
             Ok(EventData::Cancelled(body)) => (Some(EndReason::Cancelled(body.reason)), some(body.request)),
             _ => (None, None),
         };
@@ -394,7 +404,8 @@ impl RecordBuilder {
         let details =
             Some(self.transfers.apply(event)).filter(|details| *details != TransferDetails::default());
         let mut row = |movement| {
-            out(Record::Transfer(&Transfer { movement, details: details.clone().map(Box::new) }));
+            let details = details.clone().map(Box::new);
+            out(Record::Transfer(&Transfer { movement, details, settlement: None }));
         };
         match event.data() {
             Ok(EventData::Rejected(Rejected { order, reason, .. })) => {
@@ -499,7 +510,7 @@ impl RecordBuilder {
         Some(Movement { currency: Some(currency), ..transfer })
     }
 
-    fn transfer(&self, header: &EventHeader, account: AccountId, amount: Amount) -> Movement {
+    pub(crate) fn transfer(&self, header: &EventHeader, account: AccountId, amount: Amount) -> Movement {
         let (participant, name) = self.owner(account);
         Movement {
             time: header.timestamp,
@@ -523,11 +534,11 @@ fn value(price: Price, qty: Qty, decimals: u8) -> Amount {
     Amount::value(Notional(u128::from(price.0.unsigned_abs()) * u128::from(qty.0)), decimals)
 }
 
-fn log(header: &EventHeader) -> LogReference {
+pub(crate) fn log(header: &EventHeader) -> LogReference {
     LogReference { event: header.outbound, sequence: header.cause_seq, epoch: header.cause_epoch }
 }
 
-fn operator(act: &OperatorAction) -> (Option<OperatorName>, Option<ReasonText>) {
+pub(crate) fn operator(act: &OperatorAction) -> (Option<OperatorName>, Option<ReasonText>) {
     (some(act.by), some(act.why))
 }
 

@@ -2,6 +2,7 @@
 //! derived from fields, and some cell values from variant names, so both are part of the released format.
 
 use crate::cells::{Amount, Metadata};
+use crate::contracts::{ContractChange, Settlement, TradePayments};
 use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
 use orders::TransferDetails;
 use std::slice::IterMut;
@@ -55,6 +56,8 @@ pub enum HouseAccount {
     Bank,
     /// It collects the trading fees.
     Fees,
+    /// The sum of all contracts' pools, which hold what the open positions will be paid.
+    Pools,
 }
 
 /// Why an order ended without being filled completely.
@@ -64,6 +67,8 @@ pub enum EndReason {
     Cancelled(CancelReason),
     /// The reason for its rejection.
     Refused(RejectReason),
+    /// It was reduce-only, and the position became too small for it.
+    PositionShrank,
 }
 
 impl Cell for EndReason {
@@ -73,6 +78,7 @@ impl Cell for EndReason {
         match self {
             Self::Cancelled(reason) => reason.append_to(column),
             Self::Refused(reason) => reason.append_to(column),
+            Self::PositionShrank => "position shrank".append_to(column),
         }
     }
 }
@@ -349,6 +355,8 @@ rows! {
         log: StatePosition,
         /// The number of implied decimal places in this row's quantities, or null if there are none.
         quantity_decimals: Option<u32>,
+        /// The average price at which a position in a contract was entered.
+        entry_price: Option<Amount>,
     }
 
     /// A row of `books`: an order that is open at the end of a day, from the engine's state.
@@ -399,6 +407,8 @@ pub struct Transfer {
     pub movement: Movement,
     /// The optional parts of the request. Boxed, since most rows have none.
     pub details: Option<Box<TransferDetails>>,
+    /// The settlement of a position, if the row is part of one.
+    pub settlement: Option<Box<Settlement>>,
 }
 
 impl Row for Transfer {
@@ -411,6 +421,7 @@ impl Row for Transfer {
         <Option<Metadata<'_>>>::schema("metadata", to);
         <Option<ParticipantId>>::schema("rebooked_for", to);
         <Option<ClOrdId>>::schema("movement_id", to);
+        Settlement::schema(name, to);
     }
 
     fn append_to_columns(&self, to: &mut IterMut<'_, Column>) {
@@ -424,6 +435,7 @@ impl Row for Transfer {
         details.metadata.as_ref().map(|bytes| Metadata(&bytes.0)).append_to_columns(to);
         details.rebooked_for.append_to_columns(to);
         details.movement_id.append_to_columns(to);
+        self.settlement.as_deref().unwrap_or(&Settlement::NONE).append_to_columns(to);
     }
 }
 
@@ -474,10 +486,12 @@ impl Row for AttributedOrder {
 /// A row for one of the tables that are built incrementally from events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Record<'a> {
-    /// For `trades`.
-    Trade(&'a Trade),
+    /// For `trades`, with the payments of a trade in a contract.
+    Trade(&'a Trade, Option<&'a TradePayments>),
     /// For `orders`.
     Order(&'a AttributedOrder),
     /// For `transfers`.
     Transfer(&'a Transfer),
+    /// For `contracts`.
+    Contract(&'a ContractChange),
 }

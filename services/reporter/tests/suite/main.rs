@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod bucket;
+mod contracts;
 mod crashes;
 mod expected;
 mod history;

@@ -185,7 +185,7 @@ fn a_reporter_killed_while_clients_trade_writes_every_record_once() {
     })
     .unwrap();
     let mut summaries = Vec::new();
-    for table in Table::ALL {
+    for table in [Table::Trades, Table::Orders, Table::Transfers] {
         let (folder, name) =
             (configuration.data_of(reporter).join("reports").join(table.name()), table.name());
         for_each_row(&folder, &mut |row| summaries.push(RowSummary::of(name, row)));

@@ -4,8 +4,9 @@
 use crate::history::ExchangeHistory;
 use follower::View as _;
 use node::configuration::Destination;
+use reporter::contracts::{ContractChange, PaidTrade};
 use reporter::parts::Task;
-use reporter::records::{AttributedOrder, Balance, OpenOrder, Position, Trade, Transfer};
+use reporter::records::{AttributedOrder, Balance, OpenOrder, Position, Transfer};
 use reporter::table::schema;
 use reporter::{Reporter, Settings, Store, end_of_day};
 use serde_json::{Value, json};
@@ -529,7 +530,8 @@ fn a_market_order_in_a_call_is_in_the_book_at_midnight_without_a_price() {
 #[test]
 fn the_document_names_every_column() {
     let tables = [
-        schema::<Trade>(),
+        schema::<PaidTrade>(),
+        schema::<ContractChange>(),
         schema::<AttributedOrder>(),
         schema::<Transfer>(),
         schema::<Balance>(),

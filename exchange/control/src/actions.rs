@@ -13,7 +13,7 @@ use wire::operators::{Balance, Debt, Echo};
 use wire::terms::{InstrumentTerms, OperatorAction};
 use wire::{
     AccountId, AnyCommand, AttachmentKind, Attachments, CurrencyCode, CurrencyId, Event, EventData,
-    ExtraEvent, InstrumentId, Money, ParticipantId, Qty, SessionId,
+    ExtraCommand, ExtraEvent, InstrumentId, Money, ParticipantId, Qty, SessionId,
 };
 
 /// Resolves the log's numeric ids for display. Where a lookup returns `None`, the raw number is shown.
@@ -132,6 +132,8 @@ fn describe_extra(event: ExtraEvent<'_>, say: &Phrases<'_>) -> Option<(String, O
         }
         ExtraEvent::MarketChanged(body) => (say.market(body.instrument), body.act),
         ExtraEvent::DebtsReported(body, _) => (describe_debts(say.attached, say.names), body.act),
+        // The instrument's definition has described the listing, with the attachments that this event lacks.
+        ExtraEvent::Executed(ExtraCommand::ListContract(_)) => return None,
         ExtraEvent::Executed(command) => {
             let command = AnyCommand::Extra(command);
             (describe_command(&command, say.attached, say.names)?, command.act()?)

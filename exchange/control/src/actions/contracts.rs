@@ -5,7 +5,7 @@ use cluster::text::Utc;
 use decimals::amount::format as decimal;
 use wire::contracts::{ContractChanged, ContractState, description};
 use wire::terms::InstrumentTerms;
-use wire::{AttachmentKind, InstrumentId, Nanos, Price};
+use wire::{InstrumentId, Nanos, Price};
 
 impl Phrases<'_> {
     pub(super) fn list_contract(&self, terms: &InstrumentTerms, cap: Price, expiry: Nanos) -> String {
@@ -35,15 +35,13 @@ impl Phrases<'_> {
         format!("settle {} at {}{unit}", self.symbol(id), self.price(price, id))
     }
 
-    /// Returns `None` for the engine's housekeeping: the end of a slice, and the removal of a contract.
+    /// Describes the two changes that the engine can make by itself: an expiry, and the last slice of a settlement. The
+    /// event that confirms an operator's command describes the others.
     pub(super) fn contract_changed(&self, changed: &ContractChanged) -> Option<String> {
         let ContractChanged { instrument: id, contract, .. } = *changed;
         match contract.state {
-            _ if self.attached.get(AttachmentKind::EndOfSlice).is_some() => None,
-            ContractState::Trading => Some(self.end_contract(id, contract.expiry)),
             ContractState::Ended => Some(self.end_contract(id, Nanos(0))),
-            ContractState::Settling => Some(self.settle_contract(id, contract.final_price)),
-            ContractState::Settled => Some(format!("pay all positions in {}", self.symbol(id))),
+            ContractState::Settled => Some(self.settle_contract(id, contract.final_price)),
             _ => None,
         }
     }

@@ -401,9 +401,6 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             body.rights,
             shared::operator(body.act)
         ),
-        AnyCommand::Extra(ExtraCommand::ListContract(body)) => super::contracts::list(f, body),
-        AnyCommand::Extra(ExtraCommand::EndContract(body)) => super::contracts::end(f, body),
-        AnyCommand::Extra(ExtraCommand::SettleContract(body)) => super::contracts::settle(f, body),
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),
         AnyCommand::Extra(ExtraCommand::RevokeKey(body)) => super::keys::revoke(f, body),
         AnyCommand::Extra(ExtraCommand::TrustSession(body)) => super::keys::trust(f, body),

@@ -1,6 +1,6 @@
 //! Formats the operator commands and attachments for customers, proposals and instrument parameters.
 
-use super::{keys, shared};
+use super::{contracts, keys, shared};
 use std::fmt;
 use wire::customers::{Receipt, SessionLogin};
 use wire::extra::{
@@ -69,6 +69,9 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) ->
             write!(f, "void hold {hold:?} on account {account:?}")?;
             act
         }
+        ExtraCommand::ListContract(body) => return contracts::list(f, body),
+        ExtraCommand::EndContract(body) => return contracts::end(f, body),
+        ExtraCommand::SettleContract(body) => return contracts::settle(f, body),
         other => return write!(f, "{other:?}"),
     };
     write!(f, "{}", shared::operator(act))

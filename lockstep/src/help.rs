@@ -56,6 +56,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "bands",
             "reference",
             "market",
+            "contract",
             "fee-tier",
             "pay-fees",
             "limits",

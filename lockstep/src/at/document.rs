@@ -1,5 +1,7 @@
 //! The state of the exchange as a JSON document, and as text.
 
+use super::contracts;
+use crate::statement::escape;
 use engine::app::Replica;
 use engine::{BookView, Exchange, LevelView};
 pub(crate) use fix::amount::format as decimal;
@@ -21,13 +23,17 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
             let levels = book.iter().flat_map(|book: &BookView<'_>| book.levels(side)).take(levels);
             levels.map(|level| self::level(&level, &terms)).collect()
         };
-        json!({
+        let mut book = json!({
             "symbol": terms.symbol.to_string(),
             "phase": words(&format!("{:?}", terms.phase)),
             "last": (known.last != Price(0)).then(|| decimal(known.last.0, terms.price_decimals)),
             "bids": side(Side::Buy),
             "offers": side(Side::Sell),
-        })
+        });
+        if let Some(contract) = contracts::contract(exchange, terms.instrument) {
+            book["contract"] = contract;
+        }
+        book
     });
     let books: Vec<Value> = books.collect();
     json!({
@@ -54,11 +60,17 @@ pub(super) fn accounts(exchange: &Exchange, is_wanted: impl Fn(AccountId) -> boo
     }
     for (account, instrument, holding) in exchange.holdings().filter(|row| is_wanted(row.0)) {
         let Some(known) = exchange.instrument(instrument) else { continue };
-        let shares = json!({
+        let mut shares = json!({
             "position": decimal(holding.position, known.terms.quantity_decimals()),
             "open_buys": quantity(holding.open_buys, &known.terms),
             "open_sells": quantity(holding.open_sells, &known.terms),
         });
+        if instrument.is_contract()
+            && let Some(Value::Object(results)) =
+                contracts::position(exchange, instrument, exchange.position(account, instrument))
+        {
+            results.into_iter().for_each(|(name, value)| shares[name] = value);
+        }
         accounts.entry(account.0).or_default()[1].insert({ known.terms.symbol }.to_string(), shares);
     }
     let accounts = accounts.into_iter().map(
@@ -121,6 +133,12 @@ pub fn to_text(document: &Value) -> String {
     for book in list(&document["books"]) {
         let last = book["last"].as_str().map_or_else(String::new, |last| format!(", last {last}"));
         let _ = writeln!(text, "\n{}: {}{last}", unquoted(&book["symbol"]), unquoted(&book["phase"]));
+        if let Some(contract) = book.get("contract") {
+            let [description, state, cap, pool, currency] =
+                ["description", "state", "cap", "pool", "currency"]
+                    .map(|name| escape(&unquoted(&contract[name])));
+            let _ = writeln!(text, "contract: {state}, cap {cap}, pool {pool} {currency}: {description}");
+        }
         let (bids, offers) = (list(&book["bids"]), list(&book["offers"]));
         if bids.is_empty() && offers.is_empty() {
             continue;
@@ -154,7 +172,7 @@ pub fn to_text(document: &Value) -> String {
     text
 }
 
-fn unquoted(value: &Value) -> String {
+pub(super) fn unquoted(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -167,9 +185,10 @@ pub(super) fn balances_text(account: &Value) -> String {
     }
     for (symbol, shares) in account["positions"].as_object().into_iter().flatten() {
         let (buys, sells) = (unquoted(&shares["open_buys"]), unquoted(&shares["open_sells"]));
+        let entry = shares["entry_price"].as_str().map_or_else(String::new, |price| format!(" at {price}"));
         let _ = writeln!(
             text,
-            "  {symbol:<16} {}, open to buy {buys}, to sell {sells}",
+            "  {symbol:<16} {}{entry}, open to buy {buys}, to sell {sells}",
             unquoted(&shares["position"])
         );
     }

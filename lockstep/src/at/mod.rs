@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Seq};
 
 pub mod balance;
+pub mod contracts;
 pub mod document;
 pub mod trial_balance;
 

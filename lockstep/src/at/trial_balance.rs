@@ -144,8 +144,14 @@ fn sum(exchange: &Exchange, groups: Vec<String>) -> TrialBalance {
     for (account, currency, cash) in exchange.cash_balances() {
         add(account, Asset::Currency(currency), cash.available.0 + cash.withheld.0);
     }
-    for (account, instrument, holding) in exchange.holdings() {
+    // A position in a contract is no asset. The money behind it is in the contract's pool.
+    for (account, instrument, holding) in exchange.holdings().filter(|row| !row.1.is_contract()) {
         add(account, Asset::Shares(instrument), holding.position);
+    }
+    for view in exchange.contracts() {
+        if let Some(known) = exchange.instrument(view.id) {
+            report.add(Asset::Currency(known.terms.currency), Group::Pools, view.pool.0);
+        }
     }
     for (currency, ..) in exchange.currencies() {
         report.add(Asset::Currency(currency), Group::Fees, exchange.collected(currency).0);
@@ -216,7 +222,7 @@ fn write_text(out: &mut dyn Write, report: &Report) -> io::Result<()> {
 }
 
 /// Writes a table whose first `texts` columns are aligned to the left, and the others to the right.
-fn write_table(
+pub(super) fn write_table(
     out: &mut dyn Write,
     titles: &[&str],
     texts: usize,

@@ -7,8 +7,8 @@ use node::configuration::{Comparison, Contradiction, Definitions};
 use node::{Clock, Configuration};
 use std::io::Write;
 use std::path::PathBuf;
-use wire::Outbound;
 use wire::terms::InstrumentTerms;
+use wire::{Attachments, EventData, Outbound};
 
 /// Prints the configuration's security gaps, and how it differs from the log.
 ///
@@ -77,10 +77,18 @@ pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
 /// Fetches the reference data defined in the log from the first logger that responds. Also returns the number
 /// of the last event covered.
 pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
+    read_log(configuration, Definitions::handle_attached)
+}
+
+/// Like [`definitions`], but builds any summary of the events, to which `apply` adds each.
+pub(super) fn read_log<T: Default>(
+    configuration: &Configuration,
+    apply: impl Fn(&mut T, &EventData<'_>, Attachments<'_>),
+) -> anyhow::Result<(T, Outbound)> {
     let mut reasons = Vec::new();
     for logger in configuration.event_peers() {
-        let mut log = Definitions::default();
-        match follower::read_definitions(logger, &mut |data, attached| log.handle_attached(data, attached)) {
+        let mut log = T::default();
+        match follower::read_definitions(logger, &mut |data, attached| apply(&mut log, data, attached)) {
             Ok(last) => return Ok((log, last)),
             Err(error) => reasons.push(format!("{error:#}")),
         }

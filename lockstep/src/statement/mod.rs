@@ -6,7 +6,7 @@ mod by_value_date;
 mod output;
 mod postings;
 
-pub(crate) use output::escape;
+pub use output::escape;
 
 use crate::at::{Time, restore_snapshot};
 use anyhow::{Context, ensure};

@@ -151,7 +151,8 @@ impl<'a> StatementWriter<'a> {
 
 /// Replaces invisible characters with JSON's escapes. Clients choose ids, names and metadata, and could
 /// otherwise send commands to an auditor's terminal or reorder what it shows.
-pub(crate) fn escape(text: &str) -> String {
+#[must_use]
+pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         if is_hidden(character) {

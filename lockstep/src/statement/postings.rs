@@ -7,8 +7,9 @@ use engine::app::Replica;
 use orders::{TransferDetails, TransferTracker, ValueDateTracker};
 use std::collections::BTreeMap;
 use wire::batch::MovementId;
+use wire::contracts::{ContractEvent, PositionSettled};
 use wire::event::TradeSide;
-use wire::terms::{OperatorAction, Side, Transfer, TransferMode};
+use wire::terms::{InstrumentTerms, OperatorAction, Side, Transfer, TransferMode};
 use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData, Nanos, ParticipantId, SessionId};
 
 /// A change to the total balance (available plus reserved).
@@ -70,7 +71,22 @@ impl PostingFinder {
         let exchange = replica.machine();
         let (mut postings, mut trades) = (Vec::new(), Posting { amount: change, ..Posting::default() });
         let mut apply = |event: &Event<'_>| {
-            let data = event.data()?;
+            if let Some(ContractEvent::PositionSettled(body)) = event.contract()
+                && { body.account } == account
+            {
+                match exchange.instrument(body.instrument).map(|known| known.terms) {
+                    Some(terms) if { terms.currency } == currency => {
+                        trades.amount -= { body.paid }.0;
+                        postings.push(settlement(body, &terms));
+                    }
+                    Some(_) => {}
+                    // This frame has also ended the day, which has removed the contract and its terms.
+                    None => trades
+                        .causes
+                        .push(format!("settlement of the contract with id {}", { body.instrument })),
+                }
+            }
+            let Some(data) = event.base_data()? else { return Ok(()) };
             if let EventData::SessionAssigned(body) = data {
                 self.senders.insert(body.session, body.participant);
             }
@@ -156,6 +172,14 @@ fn movement(
         }
         _ => None,
     }
+}
+
+/// The payment for a position. It has a posting even if it is zero, because that explains where the stake went.
+fn settlement(body: &PositionSettled, terms: &InstrumentTerms) -> Posting {
+    let (size, price) =
+        (decimal(body.size, terms.quantity_decimals()), decimal({ body.price }.0, terms.price_decimals));
+    let cause = format!("settlement of {size} {} at {price}", terms.symbol);
+    Posting { amount: { body.paid }.0, causes: vec![cause], ..Posting::default() }
 }
 
 /// Describes a fill, bust or correction that involves the account.

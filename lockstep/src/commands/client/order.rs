@@ -4,14 +4,15 @@ use super::{SessionArgs, new_id, units, words};
 use anyhow::{Context, bail};
 use client::sbe::session::Instrument;
 use client::{
-    Answer, CancelOrder, Client, ExecutionReport, NewOrder, OpenOrdersRequest, OrderStatusRequest,
-    OrderTerms, ReferenceData,
+    Answer, AttributeValue, AttributedOrder, CancelOrder, Client, ExecutionReport, NewOrder,
+    OpenOrdersRequest, OrderStatusRequest, OrderTerms, ReferenceData, attributes,
 };
 use fix::amount;
 use serde_json::Value;
+use wire::contracts::{ReduceOnly, rejection_text};
 use wire::event::RejectReason;
 use wire::terms::{MassScope, OrderType, Side, TimeInForce};
-use wire::{AccountId, Price, Qty};
+use wire::{AccountId, AttachmentBuffer, Price, Qty};
 
 /// The options of the command.
 #[derive(clap::Args)]
@@ -56,6 +57,9 @@ struct Entry {
     /// Reject the order if it would trade immediately.
     #[arg(long)]
     post_only: bool,
+    /// Only reduce the account's position in a contract. Such an order needs no money.
+    #[arg(long)]
+    reduce_only: bool,
     /// The number of the account. Default: the participant's first one.
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     account: u32,
@@ -76,7 +80,7 @@ enum Lifetime {
 impl Entry {
     fn order(&self, id: &str, side: Side, definitions: &ReferenceData) -> anyhow::Result<NewOrder> {
         let instrument =
-            definitions.instruments.iter().find(|found| *found.symbol == *self.symbol.as_bytes());
+            definitions.instruments.iter().rfind(|found| *found.symbol == *self.symbol.as_bytes());
         let instrument = instrument.with_context(|| format!("{} is not traded here", self.symbol))?;
         let price =
             self.price.as_ref().map(|price| units("price", price, instrument.price_decimals)).transpose()?;
@@ -94,6 +98,26 @@ impl Entry {
         };
         Ok(NewOrder { account: AccountId(self.account), ..NewOrder::new(id, terms) })
     }
+
+    /// Enters an order and returns its status after any immediate fills. If the id was already used, the error
+    /// names the earlier order.
+    async fn enter(&self, client: &Client, order: NewOrder) -> anyhow::Result<Vec<ExecutionReport>> {
+        let (id, NewOrder { terms, account, .. }) = (order.request_id.to_string(), order.clone());
+        let (answer, attached) = if self.reduce_only {
+            let attributes = vec![AttributeValue::new(&attributes::REDUCE_ONLY, 1)];
+            let order = AttributedOrder { account, ..AttributedOrder::new(id.as_str(), terms, attributes) };
+            (client.request(order).await?, AttachmentBuffer::of(&ReduceOnly(1)))
+        } else {
+            (client.request(order).await?, AttachmentBuffer::default())
+        };
+        if let Answer::Rejected(rejected) = &answer
+            && let Some(text) = rejection_text(terms.instrument, rejected.reason, attached.get())
+        {
+            bail!("rejected: {}: {text}", words(rejected.reason));
+        }
+        let accepted = orders(answer)?;
+        Ok(status(client, &id).await.unwrap_or(accepted))
+    }
 }
 
 impl OrderArgs {
@@ -101,8 +125,10 @@ impl OrderArgs {
         self.session.run(async |client, id| {
             let definitions = client.reference_data().await?;
             let orders = match &self.action {
-                Action::Buy(entry) => enter(client, entry.order(id, Side::Buy, &definitions)?).await?,
-                Action::Sell(entry) => enter(client, entry.order(id, Side::Sell, &definitions)?).await?,
+                Action::Buy(entry) => entry.enter(client, entry.order(id, Side::Buy, &definitions)?).await?,
+                Action::Sell(entry) => {
+                    entry.enter(client, entry.order(id, Side::Sell, &definitions)?).await?
+                }
                 Action::Status { order } => status(client, order).await?,
                 Action::Cancel { order } => {
                     let known = status(client, order).await?.swap_remove(0);
@@ -139,14 +165,6 @@ impl OrderArgs {
             })
         })
     }
-}
-
-/// Enters an order and returns its status after any immediate fills. If the id was already used, the error
-/// names the earlier order.
-async fn enter(client: &Client, order: NewOrder) -> anyhow::Result<Vec<ExecutionReport>> {
-    let id = order.request_id.to_string();
-    let accepted = orders(client.request(order).await?)?;
-    Ok(status(client, &id).await.unwrap_or(accepted))
 }
 
 async fn status(client: &Client, order: &str) -> anyhow::Result<Vec<ExecutionReport>> {

@@ -3,10 +3,10 @@
 use super::ExchangeClient as _;
 use super::InstructionClient;
 use super::limits::RaiseLimitArgs;
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
 use std::io::Write;
-use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
+use wire::{AnyCommand, Command, ExtraCommand, ExtraCommandKind, Nanos, Rules};
 
 /// How long to collect status reports before checking which rules versions the nodes support. Each node
 /// reports that at least once a second.
@@ -48,7 +48,35 @@ pub(super) fn check(
             );
         }
     }
+    if commands.iter().any(|order| order.kind == ExtraCommandKind::ListContract as u8) {
+        check_followers(client, needed, out)?;
+    }
     commands.iter().try_for_each(|order| check_command(order, client))
+}
+
+/// Fails if a running node is too old for contracts. Active rules do not prove that none is, because a node that only
+/// follows the events can run on until the first one that it does not know.
+fn check_followers(client: &mut InstructionClient, rules: Rules, out: &mut impl Write) -> anyhow::Result<()> {
+    let until = client.monitor.now().saturating_add(STATUS_TIME);
+    let unknown =
+        |client: &InstructionClient| client.monitor.board.without_rules(rules, client.monitor.now());
+    while client.monitor.now() < until && unknown(client) != Default::default() {
+        client.receive("the nodes to say which rules they know", &mut |_| {})?;
+    }
+    let (old, silent) = unknown(client);
+    ensure!(
+        old.is_empty(),
+        "some nodes are too old for contracts, and would stop at the first: {}. Nothing was changed: upgrade these nodes first",
+        old.join("; ")
+    );
+    if !silent.is_empty() {
+        writeln!(
+            out,
+            "No report from: {}. Start them with a release that knows rules {rules}.",
+            silent.join(", ")
+        )?;
+    }
+    Ok(())
 }
 
 /// Runs the command-specific checks that depend on the nodes' status reports.

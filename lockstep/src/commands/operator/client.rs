@@ -1,19 +1,21 @@
 //! Sends commands to the exchange, and shows their results.
 
+use super::listed::Listed;
 use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
 use cluster::{AdminCommand, SignedInstruction};
-use node::Supplement;
+use node::{Configuration, Supplement};
 use std::io::Write;
+use wire::contracts::{ContractEvent, ContractState};
 use wire::customers::Receipt;
 use wire::event::CancelReason;
-use wire::{Command, Event, EventData, Frame, Nanos, Rules};
+use wire::{AnyCommand, Command, Event, EventData, ExtraCommand, ExtraCommandKind, Frame, Nanos, Rules};
 
 /// How long to wait for the active rules version, which engines report about twice a second.
 const RULES_TIMEOUT: Nanos = Nanos::SECOND;
 
 /// The exchange-specific extensions of `InstructionClient`.
 pub(super) trait ExchangeClient {
-    /// Adds the instruments and currencies that were listed at run time to the loaded configuration. Returns
+    /// Adds the instruments, contracts and currencies that were listed at run time to the loaded configuration. Returns
     /// false if no logger responds.
     fn add_listed(&mut self) -> bool;
 
@@ -35,8 +37,7 @@ pub(super) trait ExchangeClient {
 
 impl ExchangeClient for InstructionClient {
     fn add_listed(&mut self) -> bool {
-        let log = crate::commands::configuration::definitions(self.configuration());
-        log.map(|(log, _)| self.monitor.configuration.add_listed(&log)).is_ok()
+        Listed::add_to(&mut self.monitor.configuration).is_ok()
     }
 
     fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
@@ -99,15 +100,63 @@ impl ExchangeClient for InstructionClient {
                 self.add_later_events(&mut executed, |_| false, is_result)?;
             }
         }
+        // A contract is settled with the last slice of its positions.
+        if let AnyCommand::Extra(ExtraCommand::SettleContract(&asked)) =
+            Frame::read(&executed.frame)?.any_command()?
+        {
+            let state_in = |event: &Event<'_>| match event.contract() {
+                Some(ContractEvent::ContractChanged(body)) if { body.instrument } == { asked.instrument } => {
+                    Some(body.contract.state)
+                }
+                _ => None,
+            };
+            // A rejection or a repetition announces no state, and has nothing to wait for.
+            let last =
+                executed.events.iter().rev().find_map(|bytes| state_in(&Event::read_verified(bytes).ok()?));
+            if last == Some(ContractState::Settling) {
+                self.add_later_events(
+                    &mut executed,
+                    |_| false,
+                    |event| state_in(event) == Some(ContractState::Settled),
+                )?;
+            }
+        }
+        // The engine chooses a contract's id, so only this event tells the symbol of the events that follow it.
+        for event in executed.events.iter().filter_map(|bytes| Event::read_verified(bytes).ok()) {
+            if let Ok(EventData::InstrumentDefined(body)) = event.data()
+                && { body.terms.instrument }.is_contract()
+            {
+                self.monitor.configuration.instruments.push(body.terms);
+            }
+        }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)
     }
 }
 
 /// `lockstep approve`.
 pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
-    args.run(&exchange_schema::ExchangeSchema, describe::command, |client, order, signed| {
+    args.run(&exchange_schema::ExchangeSchema, describe_proposal, |client, order, signed| {
         let mut out = launcher::stdout();
+        if is_about_contract(order) {
+            client.add_listed();
+        }
         checks::check(std::slice::from_ref(order), client, &mut out)?;
         client.send_command(signed, &mut out)
     })
+}
+
+fn is_about_contract(order: &AdminCommand) -> bool {
+    use ExtraCommandKind::{EndContract, ListContract, SettleContract};
+    [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&order.kind)
+}
+
+/// Describes a command to the operator who is to approve it. A contract's symbol and question come from the log, so that
+/// the approver need not take the proposer's word for them.
+fn describe_proposal(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
+    if !is_about_contract(order) {
+        return describe::command(order, configuration);
+    }
+    let mut configuration = configuration.clone();
+    let explanation = Listed::add_to(&mut configuration)?.explain(&order.any_command()?);
+    Ok(explanation.replace('\n', "\n  ") + &describe::command(order, &configuration)?)
 }

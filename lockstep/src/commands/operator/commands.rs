@@ -3,6 +3,7 @@
 use super::ExchangeClient as _;
 use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
 use super::api_keys::{CreateKeyArgs, RevokeKeyArgs, TrustArgs};
+use super::contract::ContractCommand;
 use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
 use super::market::{FeeTierArgs, MarketArgs};
@@ -85,6 +86,9 @@ pub(crate) enum ExchangeCommand {
     /// Sets an instrument's ticks, lot and fees to those of the configuration, or delists it. Open orders
     /// keep their prices and fees.
     Market(WithIdentity<MarketArgs>),
+    /// Lists, ends, settles or shows contracts, such as the questions of a prediction market (rules 10).
+    #[command(subcommand)]
+    Contract(ContractCommand),
     /// Sets the tier of a participant's new orders in every fee schedule.
     FeeTier(WithIdentity<FeeTierArgs>),
     /// Pays money from the house account `fees` into an account. `--id` makes the payment idempotent.
@@ -133,6 +137,7 @@ impl ExchangeCommand {
             Self::Bands(args) => args.run(),
             Self::Reference(args) => args.run(),
             Self::Market(args) => args.run(),
+            Self::Contract(command) => command.run(),
             Self::FeeTier(args) => args.run(),
             Self::PayFees(args) => args.submit(TransferArgs::fee_payment),
             Self::Define(args) => args.run(),
@@ -168,7 +173,7 @@ impl<T: clap::Args> WithIdentity<T> {
         Self { what, identity, target }
     }
 
-    fn submit(
+    pub(super) fn submit(
         &self,
         commands: impl Fn(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
     ) -> anyhow::Result<()> {

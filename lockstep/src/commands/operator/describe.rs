@@ -7,6 +7,7 @@ use exchange_control::actions::{Names, describe_command, describe_debts, describ
 use node::Configuration;
 use std::io::Write;
 use wire::batch::{MovementId, NamedAccount};
+use wire::contracts::ContractEvent;
 use wire::event::RejectReason;
 use wire::market::HouseFees;
 use wire::operators::{Approval, Debt};
@@ -113,11 +114,16 @@ pub(super) fn result(
     configuration: &Configuration,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let attached = Frame::read(frame).context("a logger's frame cannot be read")?.attachments();
+    let sent = Frame::read(frame).context("a logger's frame cannot be read")?;
+    let attached = sent.attachments();
     let id = attached.value().map(|MovementId { id }| id);
     let (mut lines, mut done) = (vec![self::frame(frame, configuration)?], Vec::new());
     for bytes in events {
         let event = Event::read(bytes).context("an event cannot be read")?;
+        // Only the first slice of a settlement is fetched, and a part of the payments would be mistaken for all.
+        if matches!(event.contract(), Some(ContractEvent::PositionSettled(_))) {
+            continue;
+        }
         let balance = |available, withheld, currency| {
             let money = |amount| money(amount, currency, configuration);
             format!("{} available and {} reserved", money(available), money(withheld))
@@ -160,10 +166,9 @@ pub(super) fn result(
                 )
             }
             (Ok(EventData::AdministrationRefused(body)), _) => {
-                bail!(
-                    "the exchange rejects it: {}; nothing was changed",
-                    exchange_schema::format_rejection(body.reason)
-                )
+                let reason = super::contract::rejection(&sent.any_command()?, body.reason)
+                    .unwrap_or(exchange_schema::format_rejection(body.reason));
+                bail!("the exchange rejects it: {reason}; nothing was changed")
             }
             _ => match event.extra() {
                 Some(ExtraEvent::KeyChanged(body, key)) => {

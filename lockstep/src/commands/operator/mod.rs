@@ -13,6 +13,8 @@
 //! | [`api_keys`] | API keys, and the sessions that act for them |
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`market`] | ticks, lots, fees and delisting |
+//! | [`contract`] | lists, ends and settles contracts |
+//! | [`listed`] | what was listed at run time, and is not in the configuration |
 //! | [`void_hold`] | releases a customer's hold |
 
 mod account;
@@ -20,9 +22,11 @@ mod api_keys;
 mod checks;
 mod client;
 mod commands;
+mod contract;
 mod deposit;
 mod describe;
 mod limits;
+mod listed;
 mod market;
 mod parts;
 mod void_hold;

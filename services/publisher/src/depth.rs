@@ -243,7 +243,7 @@ impl DepthFeed {
     #[must_use]
     pub fn snapshot(&self, feed: &Feed) -> Blocks {
         let mut blocks = Blocks::default();
-        for instrument in feed.market().books().instruments() {
+        for instrument in feed.instruments() {
             let id = instrument.terms.instrument;
             blocks.push(instrument_message(instrument, self.at).as_bytes());
             if let Some(call) = feed.calls.get(id) {

@@ -3,6 +3,7 @@
 use super::{FIRST_FEED_REFERENCE, Feed};
 use crate::itch::{CrossTrade, Head, TradingAction};
 use crate::listing::Listing;
+use orders::Instrument;
 use wire::contracts::{ContractChanged, ContractState};
 use wire::{InstrumentId, Price};
 
@@ -24,6 +25,12 @@ impl Feed {
         let codes = std::iter::once(preferred).chain((1..=u16::MAX.into()).rev());
         let is_free = |code: &usize| u16::try_from(*code).is_ok_and(|code| !self.locates.contains(&code));
         codes.filter(|code| *code != 0).find(is_free).unwrap_or(usize::MAX)
+    }
+
+    /// The instruments that exist. The books also keep removed contracts, which no snapshot may show.
+    pub(crate) fn instruments(&self) -> impl Iterator<Item = &Instrument> {
+        let exists = |id: InstrumentId| !id.is_contract() || self.listings.contains_key(&id);
+        self.books().instruments().filter(move |instrument| exists(instrument.terms.instrument))
     }
 
     pub(super) fn contract_changed(&mut self, changed: &ContractChanged) {

@@ -132,7 +132,7 @@ impl UpdateCollector {
         for trade in market.recent_trades().newest().filter(|trade| stands(trade)) {
             last_trades.entry(trade.instrument).or_insert(*trade);
         }
-        let whole = books.instruments().flat_map(|instrument| {
+        let whole = feed.instruments().flat_map(|instrument| {
             let id = instrument.terms.instrument;
             let last = Update::LastTrade(last_trades.get(&id).copied());
             [status(instrument, feed), book(market, id), last].map(|update| (id, update))

@@ -4,6 +4,7 @@
 
 mod calls;
 mod consumer;
+mod contracts;
 mod feed_and_books;
 mod fix_members;
 #[path = "../../../../exchange/fix/tests/suite/support/stock.rs"]

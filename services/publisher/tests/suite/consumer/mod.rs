@@ -34,6 +34,8 @@ pub struct Consumer {
     pub phases: BTreeMap<u16, String>,
     /// The last imbalance indicator of each running call: price, paired quantity, imbalance, its direction and the cross type.
     pub imbalances: BTreeMap<u16, (u32, u64, u64, String)>,
+    /// The final prices of contracts.
+    pub final_prices: BTreeMap<u16, u32>,
     /// The type of the last auction.
     pub cross: String,
     /// Traded quantity by match number, without broken trades.
@@ -91,6 +93,9 @@ impl Consumer {
             Body::NonCrossTrade(trade) => {
                 *self.printed.entry(trade.match_number).or_default() += u64::from(trade.shares);
             }
+            Body::CrossTrade(cross) if cross.shares == 0 => {
+                self.final_prices.insert(locate, cross.cross_price.raw());
+            }
             Body::CrossTrade(cross) => {
                 *self.printed.entry(cross.match_number).or_default() += cross.shares;
                 self.cross = format!("{:?}", cross.cross_type);
@@ -113,7 +118,13 @@ impl Consumer {
                 if *trading_state != itchy::TradingState::QuotationOnly {
                     self.imbalances.remove(&locate);
                 }
-                self.phases.insert(locate, reason.to_string());
+                if reason.as_str() == "RMVD" {
+                    self.symbols.remove(&locate);
+                    self.phases.remove(&locate);
+                    self.final_prices.remove(&locate);
+                } else {
+                    self.phases.insert(locate, reason.to_string());
+                }
             }
             Body::SystemEvent { .. } => {}
             other => panic!("no such message is specified: {other:?}"),
@@ -155,6 +166,7 @@ impl Consumer {
         assert_eq!(self.symbols, other.symbols);
         assert_eq!(self.phases, other.phases);
         assert_eq!(self.imbalances, other.imbalances);
+        assert_eq!(self.final_prices, other.final_prices);
         assert_eq!(self.places, other.places);
         for place in self.places.values() {
             assert_eq!(self.queues.get(place), other.queues.get(place), "of {place:?}");

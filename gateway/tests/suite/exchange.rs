@@ -25,6 +25,7 @@ use std::net::{SocketAddr, SocketAddrV4};
 use wire::command::*;
 use wire::event;
 use wire::*;
+use zerocopy::FromBytes;
 
 const CLUSTER: u64 = 77;
 const NAMES: SessionNames = SessionNames { tag: *b"TST" };
@@ -162,6 +163,8 @@ pub(crate) struct Core {
     rules: Rules,
     /// The events of that log.
     pub(crate) events: Vec<Vec<u8>>,
+    /// Events of the first kind are published as the second, to imitate the engine of a later release.
+    pub(crate) disguise: Option<(EventKind, u8)>,
     applied: usize,
     /// The leader is alive.
     pub(crate) leads: bool,
@@ -211,6 +214,7 @@ impl Core {
             limits,
             rules,
             events: Vec::new(),
+            disguise: None,
             applied: 0,
             leads: true,
             leads_in_silence: false,
@@ -560,6 +564,10 @@ impl Core {
             self.applied += 1;
             let speaker = event::PublishingEngine { epoch: self.epoch, term: Term(1), node: NodeId(2) };
             for event in self.engine.events_mut() {
+                let (header, _) = event::EventHeader::mut_from_prefix(event).unwrap();
+                if let Some((_, kind)) = self.disguise.filter(|(known, _)| *known as u8 == header.kind) {
+                    header.kind = kind;
+                }
                 event::set_publisher(event, speaker);
                 self.event_stream.publish(event);
                 self.events.push(event.to_vec());

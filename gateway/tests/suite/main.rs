@@ -8,6 +8,7 @@ mod binary;
 mod broker_fields;
 mod cancel_on_disconnect;
 mod commit;
+mod contracts;
 #[path = "../../../exchange/fix/tests/suite/support/definitions.rs"]
 mod definitions;
 mod dialects;

@@ -1,6 +1,7 @@
 //! The binary protocol.
 
 mod acting;
+mod contracts;
 mod details;
 mod generated;
 mod ids;

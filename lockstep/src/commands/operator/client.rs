@@ -129,7 +129,12 @@ impl ExchangeClient for InstructionClient {
                 self.monitor.configuration.instruments.push(body.terms);
             }
         }
-        describe::result(&executed.frame, &executed.events, self.configuration(), out)
+        describe::result(&executed.frame, &executed.events, self.configuration(), out)?;
+        // A contract's symbol is known only from the log, and a script may use it in its next command.
+        if is_about_contract(Frame::read(&executed.frame)?.header().kind) {
+            self.wait_until_synced(&executed)?;
+        }
+        Ok(())
     }
 }
 
@@ -137,7 +142,7 @@ impl ExchangeClient for InstructionClient {
 pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     args.run(&exchange_schema::ExchangeSchema, describe_proposal, |client, order, signed| {
         let mut out = launcher::stdout();
-        if is_about_contract(order) {
+        if is_about_contract(order.kind) {
             client.add_listed();
         }
         checks::check(std::slice::from_ref(order), client, &mut out)?;
@@ -145,15 +150,15 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     })
 }
 
-fn is_about_contract(order: &AdminCommand) -> bool {
+fn is_about_contract(kind: u8) -> bool {
     use ExtraCommandKind::{EndContract, ListContract, SettleContract};
-    [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&order.kind)
+    [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&kind)
 }
 
 /// Describes a command to the operator who is to approve it. A contract's symbol and question come from the log, so that
 /// the approver need not take the proposer's word for them.
 fn describe_proposal(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
-    if !is_about_contract(order) {
+    if !is_about_contract(order.kind) {
         return describe::command(order, configuration);
     }
     let mut configuration = configuration.clone();

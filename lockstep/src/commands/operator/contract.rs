@@ -51,7 +51,7 @@ pub(crate) struct ListArgs {
     /// The symbol. That of an earlier contract is free 30 days after the day on which it was settled.
     #[arg(value_parser = symbol)]
     symbol: Symbol,
-    /// The question, and what decides it: one line of at most 1,000 bytes.
+    /// The question, and what decides it: one line of at most 500 bytes.
     #[arg(long, value_name = "TEXT")]
     description: String,
     /// The currency in which it is paid, such as USD.

@@ -17,6 +17,7 @@ use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelu
 /// The retransmit interval for an instruction that has had no response.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// To show the result of a command that was already executed, the client searches backwards through the
 /// events. This is the number of events that it goes back in the first step. The distance doubles with each
 /// step.
@@ -94,7 +95,12 @@ impl InstructionClient {
         let own = signed.instruction().context("the instruction cannot be read")?.id;
         if self.monitor.now() >= self.send_at {
             self.send_at = self.monitor.now().saturating_add(REPEAT_INTERVAL);
-            self.monitor.send(Message::Instruction(signed.clone()));
+            let message = Message::Instruction(signed.clone());
+            ensure!(
+                cluster::control::encode(&message).is_ok(),
+                "the instruction is too long for a datagram, so nothing was changed: shorten its texts"
+            );
+            self.monitor.send(message);
         }
         let mut rejection = None;
         self.receive(waiting_for, &mut |message| {
@@ -234,6 +240,23 @@ impl InstructionClient {
                     return Ok(());
                 }
             }
+        }
+    }
+
+    /// Waits until the first logger that responds has synced the command's events. Commands that read the definitions or the
+    /// state see only synced events, so they could otherwise miss what this one has just done.
+    pub fn wait_until_synced(&mut self, command: &ExecutedCommand) -> anyhow::Result<()> {
+        let Some(last) = command.events.last() else { return Ok(()) };
+        let last = Event::read_verified(last)?.header().outbound;
+        loop {
+            let synced = self.monitor.configuration.event_peers().into_iter().find_map(|logger| {
+                HistoryClient::connect(logger, CONNECT_TIMEOUT).ok()?.last_synced_event().ok()
+            });
+            if synced >= Some(last) {
+                return Ok(());
+            }
+            std::thread::sleep(SYNC_POLL_INTERVAL);
+            self.receive("a logger to sync its events; the command itself is committed", &mut |_| {})?;
         }
     }
 

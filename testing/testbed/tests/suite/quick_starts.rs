@@ -12,9 +12,10 @@ use testing::ports::free_address;
 use testing::skip::{has, needs};
 use testing::wait;
 
-const PAGES: [&str; 6] = [
+const PAGES: [&str; 7] = [
     "docs/start/trade.md",
     "docs/start/move-money.md",
+    "docs/start/predict.md",
     "docs/start/take-a-payment.md",
     "docs/guides/administration.md",
     "docs/guides/bot.md",

@@ -21,6 +21,7 @@ mod client_packages;
 mod clients;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;
+mod contract_console;
 mod customer_views;
 mod deployment;
 mod end_to_end;
@@ -85,6 +86,7 @@ mod wallet_writes;
 mod web;
 mod web_api;
 mod web_bots;
+mod web_contracts;
 mod web_deadlines;
 mod web_keys;
 mod web_market;

@@ -4,8 +4,8 @@ use crate::extra::ListContract;
 use crate::terms::{Checks, InstrumentTerms, MAX_PRICE, MAX_QTY};
 use crate::{AttachmentKind, Attachments, InstrumentId, Nanos, Price, Qty, Symbol};
 
-/// The maximum length of a contract's description, in bytes.
-pub const MAX_DESCRIPTION_LEN: usize = 1_000;
+/// The maximum length of a contract's description, in bytes. A listing must fit into a signed instruction.
+pub const MAX_DESCRIPTION_LEN: usize = 500;
 /// For this long after a contract was removed, no instrument can take its symbol.
 pub const SYMBOL_RESERVED_FOR: Nanos = Nanos::from_millis(30 * 24 * 60 * 60 * 1_000);
 
@@ -48,7 +48,7 @@ impl ListContract {
         } else if expiry <= now {
             ("expiry", "must be in the future")
         } else if description.trim().is_empty() || description.len() > MAX_DESCRIPTION_LEN {
-            ("description", "must have 1 to 1,000 bytes of UTF-8")
+            ("description", "must have 1 to 500 bytes of UTF-8")
         } else if description.contains(char::is_control) {
             ("description", "must be one line without control characters")
         } else {

@@ -10,6 +10,17 @@ export { OutcomeUnknown, Rejected, Unavailable };
 
 export type Side = 'buy' | 'sell';
 
+export type ContractState = 'trading' | 'ended' | 'settling' | 'settled' | 'removed';
+
+export interface Contract {
+  description: string;
+  cap: string;
+  expiryTime: number;
+  state: ContractState;
+  finalPrice: string | null;
+  pool: string;
+}
+
 export interface Instrument {
   symbol: string;
   currency: string | null;
@@ -30,6 +41,7 @@ export interface Instrument {
   feeTiers: { makerFee: string; takerFee: string }[];
   minimumValue: string | null;
   delisted: boolean;
+  contract?: Contract;
 }
 
 export type OrderType = 'market' | 'limit' | 'stop' | 'stopLimit';
@@ -49,6 +61,7 @@ export interface Order {
   trailingTicks?: number;
   trailingBasisPoints?: number;
   postOnly: boolean;
+  reduceOnly?: boolean;
   quantity: string;
   filledQuantity: string;
   remainingQuantity: string;

@@ -56,6 +56,11 @@ export class Rows<T extends { id: string }> {
     private readonly makeRow: (item: T) => Element,
   ) {}
 
+  /** Has every row made again when it is next shown, because something other than its item has changed. */
+  invalidate() {
+    this.rows.clear();
+  }
+
   show(items: T[]) {
     const rows = new Map<string, { text: string; row: Element }>();
     for (const item of items) {

@@ -1,22 +1,29 @@
 // The page: the selected instrument, and the data for each part.
 
 import { Account } from './account';
-import { request, type Instrument } from './api';
+import type { ContractState, Instrument } from './api';
 import { Book, type BookUpdate } from './book';
+import { featuredInstruments, listInstruments } from './catalog';
 import { Chart } from './chart';
 import { Cluster } from './cluster';
-import { choices, find } from './dom';
+import { ContractList } from './contract-list';
+import { contractBanner } from './contracts';
+import { choices, find, oncePerFrame } from './dom';
 import { digits } from './format';
 import { markets } from './markets';
 import { Orders } from './orders';
-import { keepDrawn } from './parts';
+import { keepDrawn, patch } from './parts';
 import { phaseNotice } from './phases';
 import { portfolio } from './portfolio';
+import { Positions } from './positions';
 import { Stream, type Connection, type Message } from './stream';
 import { TickerLine } from './ticker';
 import { Ticket } from './ticket';
 import { RecentTrades, type TradeUpdate } from './trades';
 import { Wallet } from './wallet';
+
+/** The most positions below the market. The view Account has all. */
+const SHOWN_POSITIONS = 10;
 
 const trading = document.documentElement.dataset.trading !== undefined;
 document.body.classList.toggle('watching', !trading);
@@ -38,10 +45,26 @@ const stream = new Stream((connection, age) => {
 
 let instruments: Instrument[] = [];
 let shown: Instrument | undefined;
+/** Counts the requests for instruments, so that only the latest one takes effect. */
+let loads = 0;
 let subscriptions: (() => void)[] = [];
 let press = (_symbol: string) => {};
+/** Whether a contract has been seen. Until then, the page neither shows nor requests anything about positions. */
+let hasContracts = false;
+const contractStates = new Map<string, ContractState>();
 
-const account = new Account(stream, () => {
+const drawContract = oncePerFrame(() => {
+  patch(find('#contract'), contractBanner(shown, positions.paid(shown?.symbol)));
+  patch(find('#positions'), positions.panel(SHOWN_POSITIONS, shown?.symbol));
+});
+const positions: Positions = new Positions(stream, contractStates, select, () => {
+  drawContract();
+  if (document.body.dataset.view === 'account') void drawSheet();
+});
+const followPositions = () => positions.follow(hasContracts ? account.token : undefined);
+
+const account: Account = new Account(stream, () => {
+  followPositions();
   ticket?.update();
   orders?.update();
   wallet?.update();
@@ -57,9 +80,19 @@ const book = new Book(
   (sides) => ticket?.showBook(sides),
 );
 const trades = new RecentTrades();
+/** Contracts that have ended are left out, since they are closed for good and no interruption of trading. */
 const phases = new Map<string, string>();
-stream.subscribe<Message & { phases: { symbol: string; phase: string }[] }>({ subscribe: 'phases' }, (update) => {
-  for (const { symbol, phase } of update.phases) phases.set(symbol, phase);
+stream.subscribe<Message & { phases: { symbol: string; phase: string; contractState?: ContractState }[] }>({ subscribe: 'phases' }, (update) => {
+  for (const { symbol, phase, contractState } of update.phases) {
+    if (!contractState || contractState === 'trading') phases.set(symbol, phase);
+    else phases.delete(symbol);
+    if (contractState === 'removed') contractStates.delete(symbol);
+    else if (contractState) contractStates.set(symbol, contractState);
+    if (symbol === shown?.symbol && contractState !== shown.contract?.state) void loadInstruments();
+  }
+  hasContracts ||= contractStates.size > 0;
+  followPositions();
+  drawContract();
   showPhase();
 });
 new Cluster(stream, phases);
@@ -68,13 +101,16 @@ if (trading) account.begin();
 function showPhase() {
   if (!shown) return;
   const phase = phases.get(shown.symbol) ?? shown.phase;
-  find('#phase').textContent = phaseNotice(shown.symbol, phase);
+  const hasEnded = shown.contract && shown.contract.state !== 'trading';
+  find('#phase').textContent = hasEnded ? '' : phaseNotice(shown.symbol, phase);
   ticket?.setPhase(phase);
 }
 
 function show(instrument: Instrument) {
   if (shown === instrument) return;
   shown = instrument;
+  // A request that is under way may lack this instrument.
+  loads += 1;
   const { symbol } = instrument;
   press(symbol);
   subscriptions.forEach((unsubscribe) => unsubscribe());
@@ -83,6 +119,7 @@ function show(instrument: Instrument) {
   chart.show(instrument);
   ticker.show(instrument);
   ticket?.show(instrument);
+  drawContract();
   showPhase();
   subscriptions = [
     stream.subscribe<BookUpdate>({ subscribe: 'book', symbol }, (update) => book.update(update)),
@@ -92,41 +129,58 @@ function show(instrument: Instrument) {
 
 /** Follows listings, delistings and changed terms. A cluster without instruments is a wallet until it gets one. */
 async function loadInstruments() {
-  const result = await request<{ instruments: Instrument[] }>('GET', '/v1/marketdata/instruments').catch(() => undefined);
-  if (!result) return;
+  const own = ++loads;
+  const loaded = await featuredInstruments(shown).catch(() => undefined);
+  if (loaded && own === loads) offer(loaded);
+}
+
+/** Offers these instruments at the top of the page. */
+function offer(loaded: Instrument[], wanted?: Instrument) {
   const symbols = () => instruments.map(({ symbol }) => symbol).join(' ');
   const [before, shownDigits] = [symbols(), shown && digits(shown)];
   // The parts of the page hold the selected instrument, so it is changed in place.
-  instruments = result.instruments.filter(({ delisted }) => !delisted).map((listed) => (listed.symbol === shown?.symbol ? Object.assign(shown, listed) : listed));
-  const selected = instruments.find((listed) => listed === shown) ?? instruments[0];
+  instruments = loaded.filter(({ delisted }) => !delisted).map((listed) => (listed.symbol === shown?.symbol ? Object.assign(shown, listed) : listed));
+  const selected = instruments.find(({ symbol }) => symbol === (wanted ?? shown)?.symbol) ?? instruments[0];
   document.body.classList.toggle('wallet-only', !selected);
   wallet?.fillPage(!selected);
-  orders?.show(result.instruments);
+  orders?.show(loaded);
   if (symbols() !== before) press = choices(find('#symbols'), instruments.map(({ symbol }) => [symbol, symbol] as const), select);
   if (!selected) return;
   if (selected === shown && digits(selected) !== shownDigits) chart.show(selected);
   show(selected);
   press(selected.symbol);
+  showPhase();
+  drawContract();
   ticket?.update();
 }
 
-function select(symbol: string) {
-  const found = instruments.find((listed) => listed.symbol === symbol);
-  if (found) show(found);
+/** Shows an instrument, and adds it to the top of the page if it is not there. */
+function open(instrument: Instrument) {
+  offer(instruments.some(({ symbol }) => symbol === instrument.symbol) ? instruments : [...instruments, instrument], instrument);
   if (isSheet()) location.hash = 'market';
+}
+
+async function select(symbol: string) {
+  const found = instruments.find((listed) => listed.symbol === symbol) ?? (await listInstruments({ symbol }).catch(() => undefined))?.instruments[0];
+  if (found) open(found);
 }
 
 /** No channel reports changed terms, or money from a deposit. A node that is catching up does not answer, and is asked again soon. */
 async function poll() {
-  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load(), account.loadTrailingStops()]);
+  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load(), account.loadTrailingStops(), positions.load()]);
   setTimeout(poll, shown ? 5_000 : 1_000);
 }
 
 const isSheet = () => ['markets', 'account'].includes(document.body.dataset.view ?? '');
+const contractList = new ContractList(open, () => void drawSheet());
 const drawSheet: () => Promise<void> = keepDrawn(find('#sheet'), async () => {
   const { view } = document.body.dataset;
-  if (view === 'markets') return markets(instruments, select);
-  return view === 'account' ? portfolio(account, instruments, () => void drawSheet()) : [];
+  if (view === 'markets') {
+    const spot = instruments.filter(({ contract }) => !contract);
+    const parts = await Promise.all([spot.length > 0 || !hasContracts ? markets(spot, select) : [], hasContracts ? contractList.panel() : []]);
+    return parts.flat();
+  }
+  return view === 'account' ? portfolio(account, positions, instruments, () => void drawSheet()) : [];
 });
 
 document.addEventListener('keydown', (event) => {

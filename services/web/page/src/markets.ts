@@ -1,4 +1,4 @@
-// The list of all markets, with their last 24 hours.
+// The list of all markets except contracts, with their last 24 hours.
 
 import { request, type Instrument } from './api';
 import { make } from './dom';
@@ -8,7 +8,7 @@ import { phaseBadge } from './phases';
 import { changeText, type Ticker } from './ticker';
 
 export async function markets(instruments: Instrument[], select: (symbol: string) => void): Promise<Node[]> {
-  const result = await request<{ tickers: Ticker[] }>('GET', '/v1/marketdata/ticker').catch(() => undefined);
+  const result = await request<{ tickers: Ticker[] }>('GET', '/v1/marketdata/ticker?kind=spot').catch(() => undefined);
   const tickers = new Map(result?.tickers.map((ticker) => [ticker.symbol, ticker]));
   const rows = instruments.map((instrument) => {
     const { last, bid, ask, changePercent = null, volume, phase = instrument.phase } = tickers.get(instrument.symbol) ?? {};

@@ -4,6 +4,7 @@ import type { Account } from './account';
 import { client, hasStatus, showOutcome, type Fill, type Instrument, type Order } from './api';
 import { ChangeDialog } from './change';
 import { condition, stopLossEnd, waitingStopLoss } from './conditions';
+import { isQuestion, otherOutcome } from './contracts';
 import { choices, find, make, oncePerFrame, Rows } from './dom';
 import { clock, money, orderType, price, quantity, TIMES_IN_FORCE, words } from './format';
 
@@ -26,10 +27,10 @@ export const summary = ({ side, quantity: size, symbol }: Order | Fill) => `${si
 
 /** The order's type and conditions, as in `limit, post only`. */
 function conditions(order: Order): string {
-  const { orderType: type, timeInForce, postOnly, stopLossPrice } = order;
+  const { orderType: type, timeInForce, postOnly, reduceOnly, stopLossPrice } = order;
   const isUsual = timeInForce === (type === 'market' ? 'immediateOrCancel' : type === 'limit' && !stopLossPrice ? 'day' : 'goodTillCancel');
   const inForce = isUsual ? undefined : TIMES_IN_FORCE[timeInForce]?.toLowerCase();
-  return [orderType(type), condition(order), inForce, postOnly ? 'post only' : undefined].filter(Boolean).join(', ');
+  return [orderType(type), condition(order), inForce, postOnly && 'post only', reduceOnly && 'reduce only'].filter(Boolean).join(', ');
 }
 
 export class Orders {
@@ -55,6 +56,8 @@ export class Orders {
   }
 
   show(instruments: Instrument[]) {
+    const isNew = ({ symbol }: Instrument) => !this.instruments.some((known) => known.symbol === symbol);
+    if (instruments.some(isNew)) for (const rows of [this.open, this.fills, this.history]) rows.invalidate();
     this.instruments = instruments;
     this.draw();
   }
@@ -89,8 +92,15 @@ export class Orders {
   private limits(order: Order) {
     const { symbol, price: limit } = order;
     const stopPrice = order.stopPrice ?? waitingStopLoss(order);
-    const texts = [limit && this.price(limit, symbol), stopPrice && `stop ${this.price(stopPrice, symbol)}`];
+    const isNo = order.side === 'sell' && !order.reduceOnly && isQuestion(this.instruments.find((known) => known.symbol === symbol));
+    const texts = [limit && this.price(limit, symbol), limit && isNo && `No at ${this.price(otherOutcome(limit, limit.split('.')[1]?.length), symbol)}`, stopPrice && `stop ${this.price(stopPrice, symbol)}`];
     return texts.filter(Boolean).join(', ') || 'market';
+  }
+
+  /** Names an order in the dialog that changes it. */
+  private subject(order: Order) {
+    const isNo = order.side === 'sell' && this.instruments.some((known) => known.symbol === order.symbol && isQuestion(known));
+    return isNo ? `${summary(order)}. The price is that of Yes, so a higher one makes No cheaper` : summary(order);
   }
 
   private row(kind: string, cells: (string | HTMLElement)[]) {
@@ -100,7 +110,7 @@ export class Orders {
   private openRow(order: Order) {
     const name = `${summary(order)}, order ${order.id}`;
     const change = make('button', { type: 'button', 'aria-label': `Change ${name}` }, 'Change');
-    change.addEventListener('click', () => this.change.open(order, summary(order)));
+    change.addEventListener('click', () => this.change.open(order, this.subject(order)));
     const cancel = make('button', { type: 'button', 'aria-label': `Cancel ${name}` }, 'Cancel');
     cancel.addEventListener('click', () => void this.cancel(order));
     return this.row(order.side, [

@@ -8,6 +8,7 @@ import { decimal, money } from './format';
 import { funding } from './funding';
 import { keyFields, keyTable, REVOKING, type Key } from './keys';
 import { button, note, panel, table } from './parts';
+import type { Positions } from './positions';
 
 function holdingRows({ id, balances, positions }: Holdings, instruments: Instrument[]) {
   /** At the last price, in the first market that has one. */
@@ -39,7 +40,7 @@ async function keys(redraw: () => void): Promise<HTMLElement> {
   return panel('API keys', [newKey], keyTable(all, revoke, own));
 }
 
-export async function portfolio(account: Account, instruments: Instrument[], redraw: () => void): Promise<Node[]> {
+export async function portfolio(account: Account, positions: Positions, instruments: Instrument[], redraw: () => void): Promise<Node[]> {
   if (!account.isSignedIn) {
     const send = async ({ token }: Values) => {
       account.enter(String(token));
@@ -60,7 +61,7 @@ export async function portfolio(account: Account, instruments: Instrument[], red
     funding(account.holdings?.balances ?? [], currencies, redraw).catch(failed('Deposits and withdrawals')),
     keys(redraw).catch(failed('API keys')),
   ]);
-  return [held, ...others.filter((part) => part !== undefined)];
+  return [held, ...positions.panel(), ...positions.paymentsPanel(), ...others.filter((part) => part !== undefined)];
 }
 
 const failed = (title: string) => (error: unknown) => panel(title, [], note(errorText(error)));

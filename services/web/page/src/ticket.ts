@@ -5,10 +5,12 @@ import type { Account } from './account';
 import { client, rejectedField, showOutcome, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
 import { firstStop, nameStopLoss, typedPercent, waitingStopLoss } from './conditions';
+import { isQuestion, otherOutcome } from './contracts';
 import { find, make, oncePerFrame } from './dom';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
-import { digits, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
+import { digits, exactMoney, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
 import { phaseRejection } from './phases';
+import { Previews } from './preview';
 import { sendOnce } from './unresolved';
 
 /** The buttons for a share of what can be spent or sold. */
@@ -21,6 +23,8 @@ const IN_FORCE: Record<OrderType, string[]> = {
   stop: ['goodTillCancel', 'day'],
   stopLimit: ['goodTillCancel', 'day'],
 };
+/** Contracts have no stops, auctions or fill-or-kill orders. */
+const IN_FORCE_IN_CONTRACTS: Record<string, string[]> = { market: ['immediateOrCancel'], limit: ['goodTillCancel', 'day', 'immediateOrCancel'] };
 /** Orders that can rest, so that they can be refused if they would not. */
 const canBePostOnly = (type: OrderType, inForce: string) => type === 'limit' && ['day', 'goodTillCancel'].includes(inForce);
 
@@ -29,7 +33,9 @@ const hasStop = (type: OrderType) => type === 'stop' || type === 'stopLimit';
 
 /** What became of a new order. */
 function outcome(order: Order, instrument: Instrument): string {
-  const { filledQuantity: filled, remainingQuantity: open, averagePrice, stopPrice } = order;
+  const { filledQuantity: filled, remainingQuantity: open, stopPrice } = order;
+  const isNo = order.side === 'sell' && isQuestion(instrument);
+  const averagePrice = order.averagePrice && isNo ? otherOutcome(order.averagePrice, instrument.priceDecimals) : order.averagePrice;
   const done = `${quantity(filled)} filled${averagePrice ? ` at ${price(averagePrice, instrument)}` : ''}`;
   if (open === '0') return filled === '0' ? 'There was no match: nothing was filled.' : `${done}.`;
   if (filled !== '0') return `${done}, ${quantity(open)} rest in the book.`;
@@ -45,8 +51,10 @@ export class Ticket {
   private lastPrice: string | null = null;
   private isLive = false;
   private isSending = false;
+  private timesInForce?: string[];
   private readonly form = find<HTMLFormElement>('#ticket');
   private readonly draw = oncePerFrame(() => this.render());
+  private readonly previews = new Previews(this.draw);
 
   constructor(private readonly account: Account) {
     const login = find<HTMLFormElement>('#login');
@@ -76,6 +84,12 @@ export class Ticket {
 
   show(instrument: Instrument) {
     this.instrument = instrument;
+    if (instrument.contract && hasStop(this.input().type)) this.choose('orderType', 'limit');
+    for (const type of ['stop', 'stopLimit']) find(`#ticket label:has([value=${type}])`).hidden = !!instrument.contract;
+    for (const part of ['#shares', '#estimate']) find(part).hidden = !!instrument.contract;
+    find('#preview').hidden = !instrument.contract;
+    find('#buy-name').textContent = isQuestion(instrument) ? 'Yes' : 'Buy';
+    find('#sell-name').textContent = isQuestion(instrument) ? 'No' : 'Sell';
     for (const name of ['price', 'stopPrice', 'stopLossPrice', 'stopLossLimit', 'trailingBasisPoints']) this.field(name).value = '';
     this.showFields();
     this.field('quantity').value = instrument.lot;
@@ -85,6 +99,7 @@ export class Ticket {
   /** The book has changed. */
   showBook(sides: Sides) {
     this.sides = sides;
+    void this.previews.refresh();
     this.draw();
   }
 
@@ -111,6 +126,7 @@ export class Ticket {
   update() {
     this.form.hidden = !this.account.isSignedIn;
     find('#login').hidden = this.account.isSignedIn;
+    void this.previews.refresh();
     this.draw();
   }
 
@@ -134,7 +150,7 @@ export class Ticket {
     this.choose('side', side);
     if (!hasLimit(this.input().type)) this.choose('orderType', 'limit');
     this.showFields();
-    this.field('price').value = at;
+    this.field('price').value = this.isNo() ? otherOutcome(at, at.split('.')[1]?.length) : at;
     this.field('price').removeAttribute('aria-invalid');
     this.draw();
   }
@@ -143,12 +159,18 @@ export class Ticket {
   step(field: HTMLInputElement, ticks: number) {
     const { instrument } = this;
     if (!instrument) return;
-    const from = parsed(typedDecimal(field.value)) ?? Big(instrument.lastPrice ?? 0);
+    const { lastPrice } = instrument;
+    const from = parsed(typedDecimal(field.value)) ?? Big((lastPrice && this.isNo() ? otherOutcome(lastPrice) : lastPrice) ?? 0);
     // A step down from the start of a band is one of the band below.
     const band = instrument.ticks.findLast((band) => (ticks < 0 ? from.gt(band.from) : from.gte(band.from))) ?? instrument;
     const to = from.plus(Big(band.tick).times(ticks));
     field.value = (to.gt(0) ? to : Big(0)).toFixed(digits(instrument));
     this.draw();
+  }
+
+  /** Whether the order is for the answer No to a question. The typed price is then that of No. */
+  private isNo() {
+    return isQuestion(this.instrument) && this.input().side === 'sell';
   }
 
   private input() {
@@ -159,18 +181,23 @@ export class Ticket {
     // These fields decide which others are enabled, so they are read even while they are disabled themselves.
     const typed = (name: string, isUsed: boolean) => (isUsed ? this.field(name).value.trim() : '');
     const trail = typed('trailingBasisPoints', type === 'stop');
+    const hasStopLoss = this.offersStopLoss(type);
     return {
       side,
       type,
       price: hasLimit(type) ? typedDecimal(text('price')) : '',
       stopPrice: hasStop(type) && !trail ? typedDecimal(text('stopPrice')) : '',
-      stopLossPrice: typedDecimal(typed('stopLossPrice', type === 'limit')),
-      stopLossLimit: typedDecimal(typed('stopLossLimit', type === 'limit')),
+      stopLossPrice: typedDecimal(typed('stopLossPrice', hasStopLoss)),
+      stopLossLimit: typedDecimal(typed('stopLossLimit', hasStopLoss)),
       trail,
       quantity: typedDecimal(text('quantity')),
       timeInForce: text('timeInForce'),
       postOnly: data.has('postOnly'),
     };
+  }
+
+  private offersStopLoss(type: OrderType) {
+    return type === 'limit' && !this.instrument?.contract;
   }
 
   private drafted(): Draft {
@@ -182,7 +209,8 @@ export class Ticket {
   /** Shows the fields of the order's type, with the usual time in force. */
   private showFields() {
     const { type, stopLossPrice, trail } = this.input();
-    const shown = { price: hasLimit(type), stopPrice: hasStop(type), stopLossPrice: type === 'limit', stopLossLimit: type === 'limit', trailingBasisPoints: type === 'stop' };
+    const hasStopLoss = this.offersStopLoss(type);
+    const shown = { price: hasLimit(type), stopPrice: hasStop(type), stopLossPrice: hasStopLoss, stopLossLimit: hasStopLoss, trailingBasisPoints: type === 'stop' };
     for (const [name, isShown] of Object.entries(shown)) {
       const field = this.field(name);
       field.disabled = !isShown || (name === 'stopPrice' && trail !== '');
@@ -192,10 +220,11 @@ export class Ticket {
     find('#conditions').hidden = !shown.stopLossPrice && !shown.trailingBasisPoints;
     // An order with a stop-loss lasts as a stop does.
     const lastsAs = stopLossPrice ? 'stop' : type;
-    if (this.form.dataset.type === lastsAs) return;
-    this.form.dataset.type = lastsAs;
+    const offered = (this.instrument?.contract && IN_FORCE_IN_CONTRACTS[type]) || IN_FORCE[lastsAs];
+    if (offered === this.timesInForce) return;
+    this.timesInForce = offered;
     const list = this.form.elements.namedItem('timeInForce') as unknown as HTMLSelectElement;
-    list.replaceChildren(...IN_FORCE[lastsAs].map((value) => make('option', { value }, TIMES_IN_FORCE[value])));
+    list.replaceChildren(...offered.map((value) => make('option', { value }, TIMES_IN_FORCE[value])));
   }
 
   private take(share: number) {
@@ -211,7 +240,12 @@ export class Ticket {
 
   /** Why the order cannot be sent now; nothing if it can. */
   private obstacle(): string {
-    return this.isLive ? phaseRejection(this.phase, this.input().timeInForce) : 'Orders can be sent again as soon as the data is live.';
+    if (!this.isLive) return 'Orders can be sent again as soon as the data is live.';
+    if (this.instrument?.contract && this.instrument.contract.state !== 'trading') return 'Trading in this contract has ended.';
+    const { type, price, timeInForce } = this.input();
+    // The exchange sees only the price of Yes, so it could not say what is wrong with a price of No.
+    const lacksPrice = isQuestion(this.instrument) && type === 'limit' && !(parsed(price)?.gt(0) && parsed(price)?.lt(1));
+    return phaseRejection(this.phase, timeInForce) || (lacksPrice ? 'Enter a price above 0 and below 1.' : '');
   }
 
   private render() {
@@ -232,9 +266,14 @@ export class Ticket {
       stop: trail ? `trailing by ${trail} %${first ? `, now from ${price(first.toFixed(digits(instrument)), instrument)}` : ''}` : `at the market from ${stopPrice || '…'}`,
       stopLimit: `at ${at || '…'} from ${stopPrice || '…'}`,
     };
-    place.textContent = `${side === 'buy' ? 'Buy' : 'Sell'} ${size || '…'} ${instrument.symbol} ${where[type]}`;
+    const answer = isQuestion(instrument) ? (side === 'buy' ? 'Yes' : 'No') : undefined;
+    place.textContent = `${side === 'buy' || answer ? 'Buy' : 'Sell'} ${size || '…'} ${answer ?? instrument.symbol} ${where[type]}`;
     place.disabled = this.obstacle() !== '' || this.isSending;
-    this.renderEstimate(instrument);
+    find('#price-name').textContent = answer ? `Price of ${answer}` : 'Price';
+    const isComplete = parsed(size) && (!hasLimit(type) || parsed(at));
+    this.previews.follow(instrument.contract && this.account.isSignedIn && isComplete && !this.obstacle() ? this.order(instrument) : undefined);
+    if (instrument.contract) this.renderPreview(instrument);
+    else this.renderEstimate(instrument);
     this.renderHoldings(instrument);
   }
 
@@ -261,6 +300,18 @@ export class Ticket {
     find('#warning').textContent = warning;
   }
 
+  /** What an order in a contract costs and can pay. That depends on the user's position, so the exchange computes it. */
+  private renderPreview({ currency }: Instrument) {
+    const { preview, rejection } = this.previews.result ?? {};
+    const { cost, payout, proceeds = '0' } = preview?.contract ?? {};
+    const rows: [string, string | undefined][] = [['Cost with fee', cost], ['Possible payment', payout]];
+    if (Big(proceeds).gt(0)) rows.push(['From your position', proceeds]);
+    find('#preview').replaceChildren(...rows.flatMap(([name, amount]) => [make('dt', {}, name), make('dd', {}, amount ? exactMoney(amount, currency ?? '') : '–')]));
+    const isShort = preview && this.input().timeInForce === 'immediateOrCancel' && Big(preview.remainingQuantity).gt(0);
+    const shortage = isShort ? `The book can fill ${quantity(preview.filledQuantity)} now. A limit order can wait for the rest.` : '';
+    find('#warning').textContent = this.obstacle() || rejection || shortage;
+  }
+
   /** The money that can be spent, and the position in the selected instrument. */
   private renderHoldings(instrument: Instrument) {
     const { money: spendable, shares } = available(this.account.holdings, instrument);
@@ -271,26 +322,32 @@ export class Ticket {
       ['To spend', money(spendable, instrument.currency)],
       ['To sell', `${quantity(shares)} ${instrument.base ?? instrument.symbol}`],
     ] as const;
-    list.replaceChildren(...rows.flatMap(([name, value]) => [make('dt', {}, name), make('dd', {}, value)]));
+    // Anyone can sell a contract, and positions have a panel of their own.
+    list.replaceChildren(...rows.slice(0, instrument.contract ? 1 : 2).flatMap(([name, value]) => [make('dt', {}, name), make('dd', {}, value)]));
   }
 
-  private async place() {
-    const { instrument } = this;
-    if (!instrument || this.obstacle() || this.isSending) return;
+  /** The request for what is typed. Call it only while there is no obstacle, which ensures that a price of No is a number. */
+  private order(instrument: Instrument): NewOrder {
     const { side, type, price, stopPrice, stopLossPrice, stopLossLimit, trail, quantity, timeInForce, postOnly } = this.input();
-    const body: NewOrder = {
+    return {
       symbol: instrument.symbol,
       side,
       orderType: type,
       quantity,
       timeInForce: timeInForce as NewOrder['timeInForce'],
-      ...(price && { price }),
+      ...(price && { price: this.isNo() ? otherOutcome(price) : price }),
       ...(stopPrice && { stopPrice }),
       ...(stopLossPrice && { stopLossPrice }),
       ...(stopLossLimit && { stopLossLimit }),
       ...(trail && { trailingBasisPoints: typedPercent(trail) }),
       ...(postOnly && { postOnly }),
     };
+  }
+
+  private async place() {
+    const { instrument } = this;
+    if (!instrument || this.obstacle() || this.isSending) return;
+    const body = this.order(instrument);
     for (const field of this.form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');
     this.isSending = true;
     this.draw();

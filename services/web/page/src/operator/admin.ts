@@ -17,6 +17,7 @@ export interface Outcome {
   summary: string;
   participant?: number;
   secret?: string;
+  warning?: string;
 }
 
 const STAGES = {
@@ -32,7 +33,8 @@ export function announce(text: string) {
   dispatchEvent(new Event('instructed'));
 }
 
-export const outcomeText = ({ status, summary }: Outcome) => sentence(summary ? `${STAGES[status]}: ${summary}` : STAGES[status]);
+export const outcomeText = ({ status, summary, warning }: Outcome) =>
+  [summary ? `${STAGES[status]}: ${summary}` : STAGES[status], ...(warning ? [warning.replace(/\.$/, '')] : [])].map(sentence).join(' ');
 
 export interface Instruction extends Omit<Form, 'send'> {
   path: string;

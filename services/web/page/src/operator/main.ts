@@ -7,6 +7,7 @@ import { admin } from './admin';
 import { assets } from './assets';
 import { approvals, audit } from './audit';
 import { business } from './business';
+import { contracts } from './contracts';
 import { loadInstruments, market } from './market';
 import { alerts, overview, type Overview } from './overview';
 import { participant, participants } from './participants';
@@ -15,6 +16,7 @@ import { trades } from './trades';
 
 /** The views that have a search field: its parameter and its label. */
 const SEARCHES: Record<string, [string, string]> = {
+  contracts: ['search', 'Search by symbol or description'],
   participants: ['search', 'Search by name, number or account'],
   trades: ['symbol', 'Only this symbol'],
   audit: ['operator', 'Only this operator'],
@@ -33,6 +35,7 @@ function route() {
 async function content(state: Overview): Promise<Node[]> {
   const { name, id, query } = route();
   if (name === 'market') return market();
+  if (name === 'contracts') return contracts(query);
   if (name === 'assets') return assets();
   if (name === 'participants') return id ? participant(id, query) : participants(query);
   if (name === 'trades') return trades(query);

@@ -14,15 +14,16 @@ const PHASE: Field = { name: 'phase', label: 'Phase', options: PHASES, value: 'o
 const percent = (share: string) => movePoint(share, 2);
 /** No decimal keyboard, since that of phones has no minus sign for a rebate. */
 const fee = (name: string, label: string): Field => ({ name, label, convert: (text) => movePoint(text.replace(/[^-]+/, typedDecimal), -2) });
-const FEES: Field = {
+export const FEES: Field = {
   name: 'feeTiers',
   label: 'Fee tiers',
   columns: [fee('makerFee', 'Maker fee, %'), fee('takerFee', 'Taker fee, %')],
   hint: 'The first row is tier 0. A maker fee below zero is a rebate.',
 };
-const LOT: Field = { name: 'lot', label: 'Lot', kind: 'decimal', hint: 'The step of quantities, such as 0.0001.' };
+export const LOT: Field = { name: 'lot', label: 'Lot', kind: 'decimal', hint: 'The step of quantities, such as 0.0001.' };
 
-export const loadInstruments = async () => (await admin<{ instruments: Instrument[] }>('GET', 'instruments')).instruments;
+/** Contracts are left out: there can be thousands, and they have a view of their own. */
+export const loadInstruments = async () => (await admin<{ instruments: Instrument[] }>('GET', 'instruments?kind=spot')).instruments;
 
 function listing(codes: string[]): Field[] {
   const assets = codes.map((code) => [code, code] as const);
@@ -45,16 +46,17 @@ function listing(codes: string[]): Field[] {
 }
 
 /** Without a symbol they are for all instruments. */
-function phaseButtons(symbol?: string, phase?: string) {
-  const [path, subject] = ['instruments/phase', symbol ?? 'all instruments'];
+export function haltButtons(symbol?: string, phase?: string) {
+  const path = 'instruments/phase';
   const halt = { path, body: { symbol, phase: 'halted' }, about: 'Orders stay in the book, and can only be cancelled.', isDangerous: true };
   const resume = { path, body: { symbol, phase: 'continuous' }, about: 'Continuous trading begins. Orders that cross are matched at one price first.' };
   const all = symbol ? '' : ' all';
-  return [
-    phase === 'halted' ? undefined : action(`Halt${all}`, symbol, halt),
-    phase === 'continuous' ? undefined : action(`Resume${all}`, symbol, resume),
-    action(symbol ? 'Phase' : 'Phase of all', symbol, { title: `Set the phase of ${subject}`, submit: 'Set', path, body: { symbol }, fields: [PHASE] }),
-  ];
+  return [phase === 'halted' ? undefined : action(`Halt${all}`, symbol, halt), phase === 'continuous' ? undefined : action(`Resume${all}`, symbol, resume)];
+}
+
+function phaseButtons(symbol?: string, phase?: string) {
+  const setPhase = { title: `Set the phase of ${symbol ?? 'all instruments'}`, submit: 'Set', path: 'instruments/phase', body: { symbol }, fields: [PHASE] };
+  return [...haltButtons(symbol, phase), action(symbol ? 'Phase' : 'Phase of all', symbol, setPhase)];
 }
 
 function buttons({ symbol, phase, ticks, lot, feeTiers, minimumValue, delisted }: Instrument) {

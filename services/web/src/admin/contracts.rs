@@ -27,7 +27,7 @@ requests! {
     pub(super) struct ListContract {
         /// Its symbol, of up to 16 characters.
         symbol: String,
-        /// What it pays for: one line of up to 1,000 bytes. It never changes.
+        /// What it pays for, in one line. It never changes.
         description: String,
         /// The asset in which it is paid.
         currency: String,

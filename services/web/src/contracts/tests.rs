@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::RwLock;
 use test_exchange::pair::{Draw, Generator, Pair, WITH_CONTRACTS};
 use test_exchange::support::{GATEWAY, INCARNATION};
-use wire::event::{PublishingEngine, set_publisher};
+use wire::event::{EventHeader, FIRST_SKIPPABLE_KIND, PublishingEngine, RulesActivated, set_publisher};
 use wire::{AccountId, Event, InstrumentId, Money, SessionId};
 
 fn empty() -> ExchangeState {
@@ -99,6 +99,21 @@ fn run(mut generator: Generator, commands: usize) -> ExchangeState {
         }
     }
     state
+}
+
+#[test]
+fn an_unknown_event_stops_the_node_unless_it_is_safe_to_skip() {
+    let mut sink = exchange::EventSink::with_capacity(1);
+    sink.announce(&RulesActivated { rules: exchange::RULES, reserved: [0; 4] });
+    let apply = |kind: u8| {
+        let mut bytes = sink.iter().next().unwrap().to_vec();
+        bytes[std::mem::offset_of!(EventHeader, kind)] = kind;
+        set_publisher(&mut bytes, PublishingEngine::default());
+        empty().apply(&Event::read(&bytes).unwrap()).map(drop).map_err(|error| error.to_string())
+    };
+    assert_eq!(apply(FIRST_SKIPPABLE_KIND), Ok(()));
+    let error = apply(FIRST_SKIPPABLE_KIND - 1).unwrap_err();
+    assert!(error.contains("upgrade this program"), "{error}");
 }
 
 /// The ids in all pages of a list of instruments.

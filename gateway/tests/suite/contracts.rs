@@ -6,7 +6,7 @@ use crate::poss_dup::end_day;
 use cluster::AdminCommand;
 use fix::Version;
 use wire::command::{DefineAccount, DropCopy, MassScope, MoveMoney, SetDropCopy, Transfer};
-use wire::contracts::PositionShrank;
+use wire::contracts::{MAX_DESCRIPTION_LEN, PositionShrank};
 use wire::event::{FIRST_SKIPPABLE_KIND, InstrumentDefined};
 use wire::extra::{EndContract, ListContract, SettleContract};
 use wire::{
@@ -109,7 +109,7 @@ fn definitions_and_lists_show_a_contract_until_it_is_removed_also_after_a_snapsh
 #[test]
 fn a_list_of_contracts_with_the_longest_descriptions_comes_in_messages_that_engines_accept() {
     let (mut harness, _) = start(Version::Fix44);
-    (0..20).for_each(|nth| _ = list(&mut harness, &format!("C{nth}"), &"x".repeat(1_000)));
+    (0..20).for_each(|nth| _ = list(&mut harness, &format!("C{nth}"), &"x".repeat(MAX_DESCRIPTION_LEN)));
     ask(&mut harness, LONG, "x", "320=all|559=4|5048=Y");
     let parts = harness.take_messages(LONG);
     assert_eq!(parts.iter().map(|part| part.number(146)).sum::<u64>(), 24);

@@ -13,7 +13,7 @@ use sbe::contracts::{ContractsRequest, PositionsRequest, ValuedPosition};
 use sbe::orders::NewOrder;
 use sbe::session::Logon;
 use wire::attributes::REDUCE_ONLY;
-use wire::contracts::{ContractState, PositionShrank};
+use wire::contracts::{ContractState, MAX_DESCRIPTION_LEN, PositionShrank};
 use wire::terms::Side;
 use wire::{AccountId, InstrumentId, Money, Price};
 
@@ -26,14 +26,15 @@ fn order_in(instrument: InstrumentId, id: &str, side: Side, quantity: u64, price
 #[test]
 fn terms_come_in_pages_that_fit_a_message_and_end_with_the_removal() {
     let harness = &mut start();
-    let ids: Vec<_> = (0..51).map(|nth| list(harness, &format!("C{nth}"), &"x".repeat(1_000))).collect();
+    let ids: Vec<_> =
+        (0..51).map(|nth| list(harness, &format!("C{nth}"), &"x".repeat(MAX_DESCRIPTION_LEN))).collect();
     let (peer, _) = Peer::log_on(harness, 0, "CLIENT1");
     settle(harness, ids[0], 30);
     let [Contracts(first)] = &peer.ask(harness, &ContractsRequest::default())[..] else { panic!() };
     let terms = &first.contract_list[0];
     assert_eq!(
         (first.contract_list.len(), terms.cap, terms.expiry, terms.description.len()),
-        (50, Price(100), EXPIRY, 1_000)
+        (50, Price(100), EXPIRY, MAX_DESCRIPTION_LEN)
     );
     let rest = ContractsRequest { first_instrument: first.next_instrument };
     let [Contracts(second)] = &peer.ask(harness, &rest)[..] else { panic!() };

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the types and calls of both clients from the OpenAPI document, and the synchronous Python modules from the asynchronous ones.
+"""Writes the types and calls of both clients from the OpenAPI documents, and the synchronous Python modules from the asynchronous ones.
 
 scripts/generate runs it. For a running web node:
 
@@ -15,6 +15,9 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 NOTICE = "Written by clients/generate.py. Do not edit."
+# The rest of the administration API is left out, since not all of its requests are safe to repeat.
+ADMIN_PREFIX = "/admin/v1/contracts"
+ABOUT_ADMIN = "Lists, ends and settles contracts. It takes the `admin` addresses of web nodes, and an operator's key as the token."
 
 PYTHON = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Any]"}
 PYTHON |= {"array": "list[{}]", "enum": "Literal[{}]", "between": ", "}
@@ -43,7 +46,9 @@ def is_decimal(schema):
 
 
 class Document:
-    def __init__(self, document):
+    """The part of an OpenAPI document that a client covers: the paths that start with `prefix`."""
+
+    def __init__(self, document, prefix="/"):
         # The document is adapted to outside generators. Our clients keep their released names, and can express unions.
         document = json.loads(re.sub(r'(?<=["/])([A-Z]\w*)Input(?=")', r"New\1", json.dumps(document)))
         self.schemas = document["components"]["schemas"]
@@ -51,12 +56,14 @@ class Document:
             if "x-one-of" in schema:
                 self.schemas[name] = {"description": about(schema), "oneOf": schema["x-one-of"]}
         self.schemas["Time"]["type"] = ["integer", "string"]
-        added = {"type": "string", "description": "The client adds this if an outcome is unknown. Pass it to your own retry or lookup."}
-        self.schemas["BatchResults"]["properties"]["firstAttemptDay"] = added
+        if "BatchResults" in self.schemas:
+            added = {"type": "string", "description": "The client adds this if an outcome is unknown. Pass it to your own retry or lookup."}
+            self.schemas["BatchResults"]["properties"]["firstAttemptDay"] = added
         paths = [(path, methods) for path, methods in document["paths"].items() if not any("x-internal" in it for it in methods.values())]
+        paths = [(path, methods) for path, methods in paths if path.startswith(prefix)]
         self.calls = [Call(path, method, operation) for path, methods in paths for method, operation in methods.items()]
         self.inputs = self.reached([call.body for call in self.calls])
-        self.names = sorted(self.reached([paths, document["webhooks"]]))
+        self.names = sorted(self.reached([paths, document.get("webhooks")]))
 
     def reached(self, start):
         """The names of the schemas that this refers to, however indirectly."""
@@ -78,7 +85,8 @@ class Document:
 
 class Call:
     def __init__(self, path, method, operation):
-        self.path, self.method, self.name, self.summary = path, method.upper(), operation["operationId"], operation["summary"]
+        self.path, self.method, self.name = path, method.upper(), operation["operationId"]
+        self.summary = operation.get("summary") or about(operation)
         # A table is no JSON.
         parameters = [it for it in operation.get("parameters", []) if it["name"] != "format"]
         # Results have `seq` as a number, which a program must be able to pass on as it is.
@@ -105,6 +113,10 @@ def python_types(document):
     yield "from typing import Any, Literal, NotRequired, TypeAlias, TypedDict\n"
     decimals = {field for schema in document.schemas.values() for field, its, _ in document.fields(schema) if is_decimal(its)}
     yield f"DECIMAL_FIELDS = frozenset({json.dumps(sorted(decimals))})"
+    yield from python_definitions(document)
+
+
+def python_definitions(document):
     for name in document.names:
         schema = document.schemas[name]
         decimal = PYTHON | {"string": "Decimal | str" if name in document.inputs else "Decimal"}
@@ -156,6 +168,19 @@ def python_calls(document):
     yield "from collections.abc import AsyncIterator\nfrom typing import cast\nfrom urllib.parse import quote\n"
     yield "from .async_transport import AsyncTransport\nfrom .types import *\n\n"
     yield 'class AsyncCalls(AsyncTransport):\n    """One method for each endpoint."""'
+    yield from python_methods(document)
+
+
+def python_admin(document):
+    yield f'"""The calls of the administration API for contracts, and their types. {NOTICE}"""\n\nfrom __future__ import annotations\n'
+    yield "from decimal import Decimal\nfrom typing import Literal, NotRequired, TypeAlias, TypedDict, cast\n"
+    yield "from .async_transport import AsyncTransport"
+    yield from python_definitions(document)
+    yield f'\n\nclass AsyncAdminClient(AsyncTransport):\n    """{ABOUT_ADMIN}"""'
+    yield from python_methods(document)
+
+
+def python_methods(document):
     for call in document.calls:
         result = type_of(call.result, PYTHON)
         yield f'\n    async def {snake(call.name)}({python_parameters(call)}) -> {result}:\n        """{call.summary}"""'
@@ -163,8 +188,8 @@ def python_calls(document):
         yield from python_iterator(document, call)
 
 
-def typescript_types(document):
-    yield f'// The types of the HTTP API. {NOTICE}\n\n/** An exact decimal, as in "223.50". A `number` would round it. */\nexport type Decimal = string;'
+def typescript_types(document, api="HTTP API"):
+    yield f'// The types of the {api}. {NOTICE}\n\n/** An exact decimal, as in "223.50". A `number` would round it. */\nexport type Decimal = string;'
     for name in document.names:
         schema = document.schemas[name]
         yield f"\n/** {about(schema)} */" if about(schema) else ""
@@ -182,12 +207,12 @@ def typescript_types(document):
 RELEASED_WITHOUT_PARAMETERS = {"turnKillSwitch", "cancelParticipantOrders", "cancelParticipantOrder", "listInstruments"}
 
 
-def typescript_calls(document):
+def typescript_calls(document, api="HTTP API", types="types", name="Calls", summary="One method for each endpoint."):
     def named(schema):
         return re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
 
-    yield f"// The calls of the HTTP API. {NOTICE}\n\nimport {{ type CallOptions, Transport }} from './transport.js';\nimport type * as api from './types.js';\n"
-    yield "/** One method for each endpoint. */\nexport class Calls extends Transport {"
+    yield f"// The calls of the {api}. {NOTICE}\n\nimport {{ type CallOptions, Transport }} from './transport.js';\nimport type * as api from './{types}.js';\n"
+    yield f"/** {summary} */\nexport class {name} extends Transport {{"
     for call in document.calls:
         arguments = [f"{it['name']}: {named(it['schema'])}" for it in call.in_path + call.query if it.get("required")]
         arguments += [f"body{'' if call.needs_body else '?'}: {named(call.body)}"] if call.body else []
@@ -218,6 +243,7 @@ def synchronous_module(name):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("document", help="openapi.json, or - for standard input")
+    parser.add_argument("--admin", type=Path, help="the openapi.json of the administration API; without it, the files of AdminClient are left out")
     parser.add_argument("--check", action="store_true", help="change nothing, and fail if a file is outdated")
     options = parser.parse_args()
     document = Document(json.loads(sys.stdin.buffer.read() if options.document == "-" else Path(options.document).read_bytes()))
@@ -230,6 +256,14 @@ def main():
         "typescript/src/types.ts": typescript_types(document),
         "typescript/src/calls.ts": typescript_calls(document),
     }
+    if options.admin:
+        admin, api = Document(json.loads(options.admin.read_bytes()), ADMIN_PREFIX), "administration API for contracts"
+        files |= {
+            "python/lockstep_client/async_admin.py": python_admin(admin),
+            "python/lockstep_client/admin.py": map(synchronous, python_admin(admin)),
+            "typescript/src/admin-types.ts": typescript_types(admin, api),
+            "typescript/src/admin.ts": typescript_calls(admin, api, "admin-types", "AdminClient", ABOUT_ADMIN),
+        }
     for name, lines in files.items():
         path, text = HERE / name, "\n".join(lines) + "\n"
         if not options.check:

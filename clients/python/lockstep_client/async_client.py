@@ -1,6 +1,6 @@
 """The client that programs use: the generated calls, and subscriptions."""
 
-from typing import Literal, Self
+from typing import Literal
 
 from .async_calls import AsyncCalls
 from .async_stream import AsyncSubscription
@@ -9,12 +9,6 @@ from .messages import Channel
 
 class AsyncClient(AsyncCalls):
     """Repeats each request under one id, at the other web nodes too. Concurrent callers and forked workers can share it."""
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
 
     async def subscribe(
         self,

@@ -108,7 +108,7 @@ class AsyncSubscription:
     async def _connect(self) -> AsyncSocket:
         client = self._client
         address = client.addresses[self._node % len(client.addresses)]
-        token = client.token if self._fields["subscribe"] in ("orders", "postings", "accounts") else None
+        token = client.token if self._fields["subscribe"] in ("orders", "postings", "accounts", "positions") else None
         request = {**self._fields, "token": token, "after": self.seq, "history": self.history}
         socket = await client._network.open_socket(f"ws{address.removeprefix('http')}/v1/stream")
         await socket.send(json.dumps({name: value for name, value in request.items() if value is not None}))

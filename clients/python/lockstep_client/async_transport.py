@@ -5,7 +5,7 @@ import ssl
 import time
 import uuid
 from collections.abc import AsyncIterator, Sequence
-from typing import Any
+from typing import Any, Self
 from urllib.parse import unquote, urlencode
 
 from . import exact
@@ -48,6 +48,12 @@ class AsyncTransport:
         self._day_expiry = float("-inf")
         # Each subscription notes this count, and ends once `close` has raised it.
         self._closings = 0
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
     async def close(self) -> None:
         """Closes this process's connections and ends its subscriptions. A later call connects again."""

@@ -65,17 +65,25 @@ class Calls(Transport):
         """Lists candles, of any day."""
         return cast("Candles", self._call("listCandles", "GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit}))
 
-    def list_instruments(self, *, include_delisted: bool | None = None) -> Listings:
+    def list_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Listings:
         """Lists the instruments."""
-        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"includeDelisted": include_delisted}))
+        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}))
+
+    def iter_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Listing]:
+        """Yields the records of all pages of `list_instruments`. `limit` is the size of a page."""
+        return self._records("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}, "instruments")
 
     def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
         """Shows an order book, aggregated by price level."""
         return cast("Book", self._call("getBook", "GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth}))
 
-    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None) -> Tickers:
+    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Tickers:
         """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
-        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted}))
+        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}))
+
+    def iter_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Ticker]:
+        """Yields the records of all pages of `list_tickers`. `limit` is the size of a page."""
+        return self._records("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}, "tickers")
 
     def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
         """Lists trades, of any day."""
@@ -86,7 +94,7 @@ class Calls(Transport):
         return self._records("listTrades", "GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "trades")
 
     def list_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Movements:
-        """Lists deposits, withdrawals, transfers, trades and fees, of any day."""
+        """Lists deposits, withdrawals, transfers, trades, fees and settlements, of any day."""
         return cast("Movements", self._call("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
 
     def iter_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Movement]:
@@ -168,6 +176,14 @@ class Calls(Transport):
     def cancel_participant_order(self, id: str, *, idempotency_key: str | None = None) -> CancelledAll:
         """Cancels an order of any key or session of the key's participant."""
         return cast("CancelledAll", self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key))
+
+    def list_positions(self, *, symbol: str | None = None, account: str | None = None, limit: int | None = None, after: str | None = None) -> ContractPositions:
+        """Lists the open positions in contracts."""
+        return cast("ContractPositions", self._call("listPositions", "GET", "/v1/position", {"symbol": symbol, "account": account, "limit": limit, "after": after}))
+
+    def iter_positions(self, *, symbol: str | None = None, account: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[ContractPosition]:
+        """Yields the records of all pages of `list_positions`. `limit` is the size of a page."""
+        return self._records("listPositions", "GET", "/v1/position", {"symbol": symbol, "account": account, "limit": limit, "after": after}, "positions")
 
     def get_time(self) -> ServerTime:
         """Gives the server's time."""

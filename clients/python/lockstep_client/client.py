@@ -1,7 +1,7 @@
 # Written by clients/generate.py. Do not edit. The source is async_client.py.
 """The client that programs use: the generated calls, and subscriptions."""
 
-from typing import Literal, Self
+from typing import Literal
 
 from .calls import Calls
 from .stream import Subscription
@@ -10,12 +10,6 @@ from .messages import Channel
 
 class Client(Calls):
     """Repeats each request under one id, at the other web nodes too. Concurrent callers and forked workers can share it."""
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
 
     def subscribe(
         self,

@@ -3,13 +3,13 @@
 from decimal import Decimal
 from typing import Any, Literal, Required, TypeAlias, TypedDict
 
-from .types import AccountChange, Bar, Fill, Order, PostingView, Ticker, Trade
+from .types import AccountChange, Bar, ContractPosition, Fill, Order, PostingView, Ticker, Trade
 
-Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings", "accounts"]
+Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings", "accounts", "positions"]
 
 
 class Message(TypedDict, total=False):
-    """The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book or the open orders."""
+    """The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book, the open orders or the positions."""
 
     channel: Required[Channel]
     seq: Required[int]
@@ -27,3 +27,4 @@ class Message(TypedDict, total=False):
     executions: list[Fill]
     postings: list[PostingView]
     changes: list[AccountChange]
+    positions: list[ContractPosition]

@@ -109,7 +109,7 @@ class Subscription:
     def _connect(self) -> Socket:
         client = self._client
         address = client.addresses[self._node % len(client.addresses)]
-        token = client.token if self._fields["subscribe"] in ("orders", "postings", "accounts") else None
+        token = client.token if self._fields["subscribe"] in ("orders", "postings", "accounts", "positions") else None
         request = {**self._fields, "token": token, "after": self.seq, "history": self.history}
         socket = client._network.open_socket(f"ws{address.removeprefix('http')}/v1/stream")
         socket.send(json.dumps({name: value for name, value in request.items() if value is not None}))

@@ -6,7 +6,7 @@ import ssl
 import time
 import uuid
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, Self
 from urllib.parse import unquote, urlencode
 
 from . import exact
@@ -49,6 +49,12 @@ class Transport:
         self._day_expiry = float("-inf")
         # Each subscription notes this count, and ends once `close` has raised it.
         self._closings = 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def close(self) -> None:
         """Closes this process's connections and ends its subscriptions. A later call connects again."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "change", "changePercent", "close", "credits", "debits", "displayQuantity", "fee", "filledQuantity", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "matchedQuantity", "max_balance", "min_balance", "minimumValue", "open", "price", "quantity", "remainingQuantity", "required", "stopLossLimit", "stopLossPrice", "stopPrice", "takerFee", "tick", "value", "volume", "withheld"])
+DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "cap", "change", "changePercent", "close", "cost", "credits", "debits", "displayQuantity", "entryPrice", "fee", "filledQuantity", "finalPrice", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "markPrice", "matchedQuantity", "maxPayout", "max_balance", "min_balance", "minimumValue", "open", "paid", "payout", "pool", "price", "proceeds", "quantity", "realized", "remainingQuantity", "required", "stopLossLimit", "stopLossPrice", "stopPrice", "takerFee", "tick", "unrealized", "value", "volume", "withheld"])
 
 
 class Account(TypedDict):
@@ -223,6 +223,7 @@ class Change(TypedDict):
 
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
+    reduceOnly: NotRequired[bool | None]  #: For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. A change that omits it keeps it.
     stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it.
     stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
@@ -238,6 +239,7 @@ class ChangeOf(TypedDict):
     idempotencyKey: NotRequired[str | None]  #: The request's idempotency key.
     price: NotRequired[Decimal | str | None]  #: The new limit price.
     quantity: NotRequired[Decimal | str | None]  #: The new total quantity, including the filled quantity.
+    reduceOnly: NotRequired[bool | None]  #: For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. A change that omits it keeps it.
     stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it.
     stopLossPrice: NotRequired[Decimal | str | None]  #: The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it.
     stopPrice: NotRequired[Decimal | str | None]  #: The new stop price.
@@ -246,6 +248,52 @@ class ChangeOf(TypedDict):
 
 
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
+
+
+class ContractInfo(TypedDict):
+    """The terms and state of a contract, which anyone may sell first and which ends in a payment between 0 and its cap."""
+
+    cap: Decimal  #: The highest final price. Orders have prices below it.
+    description: str  #: What the contract pays for, as plain text.
+    expiryTime: int  #: When trading stops or has stopped, in Unix milliseconds.
+    finalPrice: NotRequired[Decimal | None]  #: The price at which positions are paid. Null until an operator has named it.
+    pool: Decimal  #: The money that the open positions have paid in.
+    state: ContractState  #: Where the contract is in its life.
+
+
+class ContractPosition(TypedDict):
+    """An account's position in a contract. The amounts of money exclude fees."""
+
+    account: str  #: The account's name or number.
+    cost: Decimal  #: What was paid for the open quantity.
+    currency: str  #: The currency of the amounts.
+    entryPrice: NotRequired[Decimal | None]  #: The average price at which the open quantity was entered. Null if the position has closed.
+    markPrice: Decimal  #: The final price if it is known, and otherwise the price of the last trade.
+    maxPayout: Decimal  #: The most that the position can pay: its quantity times the cap.
+    quantity: Decimal  #: The quantity, which is negative for a short position. The channel gives "0" when a position has closed.
+    realized: Decimal  #: The result of the quantity that was closed since the position was opened.
+    settlement: NotRequired[PositionSettlement | None]
+    symbol: str  #: The contract's symbol.
+    unrealized: Decimal  #: The result of closing the position at `markPrice`: `value` less `cost`.
+    value: Decimal  #: What closing the position at `markPrice` would pay.
+
+
+class ContractPositions(TypedDict):
+    """A page of positions in contracts."""
+
+    next: NotRequired[str | None]  #: The next page's cursor: pass it as `after`. Null on the last page.
+    positions: list[ContractPosition]  #: The open positions, by account.
+
+
+class ContractPreview(TypedDict):
+    """What an order in a contract would cost and could pay. It counts the estimated fills at their prices, and the quantity that would stay open at its limit."""
+
+    cost: Decimal  #: What is paid for the quantity that opens a position, with the fee of the whole order.
+    payout: Decimal  #: The most that the opened quantity can pay: its quantity times the cap.
+    proceeds: Decimal  #: What is received for the quantity that closes the account's position, before the fee.
+
+
+ContractState: TypeAlias = 'Literal["trading", "ended", "settling", "settled", "removed"]'
 
 
 class Countdown(TypedDict):
@@ -378,6 +426,9 @@ class ImportCurrency(TypedDict):
     decimals: int  #: The number of digits after the decimal point.
 
 
+InstrumentKind: TypeAlias = 'Literal["spot", "contract"]'
+
+
 class Key(TypedDict):
     """An API key."""
 
@@ -445,6 +496,7 @@ class Listing(TypedDict):
     """An instrument and its trading terms."""
 
     base: NotRequired[str | None]  #: The asset that a buyer receives; absent if it receives shares.
+    contract: NotRequired[ContractInfo | None]
     currency: NotRequired[str | None]  #: The quote currency, if the instrument settles on this exchange.
     delisted: bool  #: Whether the instrument is delisted: it has no orders and stays closed.
     feeTiers: list[FeeTier]  #: The fee rates by tier, starting at 0. Tiers beyond the list use its last entry.
@@ -465,9 +517,10 @@ class Listing(TypedDict):
 
 
 class Listings(TypedDict):
-    """All instruments."""
+    """A page of instruments."""
 
-    instruments: list[Listing]  #: The instruments, in the order in which they were defined.
+    instruments: list[Listing]  #: The instruments, in the order in which they were defined, with contracts last.
+    next: NotRequired[str | None]  #: The next page's cursor: pass it as `after`. Absent on the last page.
 
 
 class MetadataOf(TypedDict):
@@ -486,12 +539,13 @@ class Movement(TypedDict):
     asset: str  #: The currency, or the symbol of the shares.
     balance: Decimal  #: The balance after the movement, including reserved amounts.
     id: str  #: The movement's id. Later movements have higher ids.
+    symbol: NotRequired[str | None]  #: The contract of a settlement. Absent for other types.
     time: int  #: The time of the movement, in Unix milliseconds.
     tradeId: NotRequired[str | None]  #: The id of the trade that caused the movement, if any.
     type: MovementType  #: The reason for the movement.
 
 
-MovementType: TypeAlias = 'Literal["deposit", "withdrawal", "trade", "fee", "correction", "transfer"]'
+MovementType: TypeAlias = 'Literal["deposit", "withdrawal", "trade", "fee", "correction", "transfer", "settlement"]'
 
 
 class Movements(TypedDict):
@@ -576,6 +630,7 @@ class NewOrder(TypedDict):
     postOnly: NotRequired[bool | None]  #: Reject the order if it would match on entry.
     price: NotRequired[Decimal | str | None]  #: The limit price, for `limit` and `stopLimit`.
     quantity: NotRequired[Decimal | str | None]  #: The order quantity. Give either this or `amount`.
+    reduceOnly: NotRequired[bool | None]  #: For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this.
     selfTradePrevention: NotRequired[SelfTradePrevention | None]
     side: Side  #: Buy or sell.
     stopLossLimit: NotRequired[Decimal | str | None]  #: The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market.
@@ -638,6 +693,7 @@ class Order(TypedDict):
     account: NotRequired[str | None]  #: The trading account's name or number.
     averagePrice: NotRequired[Decimal | None]  #: The average fill price. Null if nothing is filled.
     cancelReason: NotRequired[CancelReason | None]
+    cancelText: NotRequired[str | None]  #: Present if a reduce-only order was cancelled because its position had become too small.
     clientOrderId: str  #: The client order id: the Idempotency-Key or `clientOrderId` sent with the order.
     creationTime: int  #: When the order was accepted, in Unix milliseconds.
     expireTime: NotRequired[int | None]  #: When a `goodTillDate` order expires, in Unix milliseconds.
@@ -648,6 +704,7 @@ class Order(TypedDict):
     predecessorId: NotRequired[str | None]  #: The order whose stop-loss this market order continues in an auction. Absent for other orders.
     price: NotRequired[Decimal | None]  #: The limit price, if any.
     quantity: Decimal  #: The total quantity, including the filled quantity.
+    reduceOnly: NotRequired[bool | None]  #: For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this.
     remainingQuantity: Decimal  #: The quantity still open.
     selfTradePrevention: SelfTradePrevention  #: The self-trade prevention mode.
     side: Side  #: Buy or sell.
@@ -701,6 +758,14 @@ class Position(TypedDict):
     withheld: Decimal  #: The quantity reserved for open orders.
 
 
+class PositionSettlement(TypedDict):
+    """The payment that ended a position."""
+
+    paid: Decimal  #: What the account received.
+    price: Decimal  #: The final price.
+    quantity: Decimal  #: The quantity that the position had.
+
+
 class PostHold(TypedDict):
     """How much of a hold is transferred."""
 
@@ -722,7 +787,7 @@ class PostSentOf(TypedDict):
     credit_id: str  #: The transfer's `credit_id` from `GET /v1/wallet/sent`.
 
 
-PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "post", "void", "expire", "send", "trade", "fee", "correction"]'
+PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "post", "void", "expire", "send", "trade", "fee", "correction", "settlement"]'
 
 
 class PostingView(TypedDict):
@@ -742,6 +807,7 @@ class PostingView(TypedDict):
     other_account: NotRequired[str | None]  #: The counterparty account, if any. For type `send`, it is in the other cluster.
     reference: NotRequired[str | None]  #: The client-defined reference, as text or in hexadecimal.
     seq: int  #: The position in the log. All postings of a transfer or a group have the same one.
+    symbol: NotRequired[str | None]  #: The contract of a settlement.
     time: int  #: The posting time, in Unix milliseconds.
     to_cluster: NotRequired[str | None]  #: The destination cluster of a cross-cluster transfer.
     trade_id: NotRequired[str | None]  #: The id of the trade that caused this posting.
@@ -763,10 +829,11 @@ class Preview(TypedDict):
     """What a new order would do if it were placed now."""
 
     averagePrice: NotRequired[Decimal | None]  #: The average price of the estimated fills.
+    contract: NotRequired[ContractPreview | None]
     fee: Decimal  #: The fee for the estimated fills.
     filledQuantity: Decimal  #: The quantity that would fill immediately.
     remainingQuantity: Decimal  #: The unfilled quantity, which would stay open or be cancelled, depending on the time in force.
-    required: Decimal  #: The maximum funds needed: money including the fee for a buy, shares or the base asset for a sell.
+    required: Decimal  #: The maximum funds needed: money including the fee for a buy or in a contract, shares or the base asset for a sell.
     requiredAsset: str  #: The currency or symbol of `required`.
     value: Decimal  #: The value of the estimated fills, excluding the fee.
     warnings: list[str]  #: Human-readable warnings about the order.
@@ -855,6 +922,7 @@ class Ticker(TypedDict):
 class Tickers(TypedDict):
     """Market summaries of instruments."""
 
+    next: NotRequired[str | None]  #: The next page's cursor: pass it as `after`. Absent on the last page.
     tickers: list[Ticker]  #: One ticker for each instrument, or only for the requested symbol.
 
 

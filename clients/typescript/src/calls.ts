@@ -54,22 +54,22 @@ export class Calls extends Transport {
     return this.call({ name: 'listCandles', method: 'GET', path: `/v1/marketdata/candles`, query: { symbol, resolution, startTime: parameters.startTime, endTime: parameters.endTime, after: parameters.after, limit: parameters.limit } }, options);
   }
   /** Lists the instruments. */
-  listInstruments(parameters: CallOptions & { includeDelisted?: boolean } = {}): Promise<api.Listings> {
-    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments`, query: { includeDelisted: parameters.includeDelisted } }, parameters);
+  listInstruments(parameters: CallOptions & { symbol?: string; includeDelisted?: boolean; kind?: api.InstrumentKind; state?: api.ContractState; search?: string; limit?: number; after?: string } = {}): Promise<api.Listings> {
+    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, kind: parameters.kind, state: parameters.state, search: parameters.search, limit: parameters.limit, after: parameters.after } }, parameters);
   }
   /** Shows an order book, aggregated by price level. */
   getBook(symbol: string, parameters: { depth?: number } = {}, options?: CallOptions): Promise<api.Book> {
     return this.call({ name: 'getBook', method: 'GET', path: `/v1/marketdata/orderBook/L2`, query: { symbol, depth: parameters.depth } }, options);
   }
   /** Gives the last price, the best bid and ask, and the statistics of 24 hours. */
-  listTickers(parameters: { symbol?: string; includeDelisted?: boolean } = {}, options?: CallOptions): Promise<api.Tickers> {
-    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted } }, options);
+  listTickers(parameters: { symbol?: string; includeDelisted?: boolean; kind?: api.InstrumentKind; state?: api.ContractState; search?: string; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.Tickers> {
+    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, kind: parameters.kind, state: parameters.state, search: parameters.search, limit: parameters.limit, after: parameters.after } }, options);
   }
   /** Lists trades, of any day. */
   listTrades(symbol: string, parameters: { startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Trades> {
     return this.call({ name: 'listTrades', method: 'GET', path: `/v1/marketdata/trades`, query: { symbol, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
-  /** Lists deposits, withdrawals, transfers, trades and fees, of any day. */
+  /** Lists deposits, withdrawals, transfers, trades, fees and settlements, of any day. */
   listMovements(parameters: { type?: api.MovementType; include?: string; startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Movements> {
     return this.call({ name: 'listMovements', method: 'GET', path: `/v1/movement`, query: { type: parameters.type, include: parameters.include, startTime: parameters.startTime, endTime: parameters.endTime, limit: parameters.limit, before: parameters.before, after: parameters.after } }, options);
   }
@@ -136,6 +136,10 @@ export class Calls extends Transport {
   /** Cancels an order of any key or session of the key's participant. */
   cancelParticipantOrder(id: string, parameters: CallOptions & { idempotencyKey?: string } = {}): Promise<api.CancelledAll> {
     return this.call({ name: 'cancelParticipantOrder', method: 'DELETE', path: `/v1/participant/order/${encodeURIComponent(id)}`, takesKey: true, key: parameters.idempotencyKey }, parameters);
+  }
+  /** Lists the open positions in contracts. */
+  listPositions(parameters: { symbol?: string; account?: string; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.ContractPositions> {
+    return this.call({ name: 'listPositions', method: 'GET', path: `/v1/position`, query: { symbol: parameters.symbol, account: parameters.account, limit: parameters.limit, after: parameters.after } }, options);
   }
   /** Gives the server's time. */
   getTime(options?: CallOptions): Promise<api.ServerTime> {

@@ -6,6 +6,8 @@ import { type Channel, type ChannelOptions, Subscription } from './stream.js';
 import type { CallOptions } from './transport.js';
 import type { Batch, BatchResults } from './types.js';
 
+export { AdminClient } from './admin.js';
+export type * as admin from './admin-types.js';
 export * from './errors.js';
 export type { Channel, ChannelOptions, Message, Subscription } from './stream.js';
 export type { CallOptions, ClientOptions, Fetch } from './transport.js';

@@ -4,24 +4,25 @@ import { Connection } from './connection.js';
 import { LockstepError, Rejected, StreamGap, Unavailable } from './errors.js';
 import { backoff, onAbort, sleep } from './platform.js';
 import type { Transport } from './transport.js';
-import type { AccountChange, Bar, Book, CallReason, Fill, Order, Phase, PostingView, Problem, Ticker, Trade } from './types.js';
+import type { AccountChange, Bar, Book, CallReason, ContractPosition, ContractState, Fill, Order, Phase, PostingView, Problem, Ticker, Trade } from './types.js';
 
 const POLL_INTERVAL = 200;
 
 interface Contents {
   book: Book;
   ticker: { symbol: string; ticker: Ticker };
-  phases: { phases: { symbol: string; phase: Phase; reason: CallReason | null; earliestEnd: number | null }[] };
+  phases: { phases: { symbol: string; phase: Phase; reason: CallReason | null; earliestEnd: number | null; contractState?: ContractState }[] };
   trades: { symbol: string; trades: Trade[] };
   candles: { symbol: string; candles: Bar[] };
   orders: { orders: Order[]; executions: Fill[] };
   postings: { postings: PostingView[] };
   accounts: { changes: AccountChange[] };
+  positions: { positions: ContractPosition[] };
 }
 
 export type Channel = keyof Contents;
 
-/** The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book or the open orders. */
+/** The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book, the open orders or the positions. */
 export type Message<C extends Channel> = { channel: C; seq: number; after?: number; history?: string | null; more?: boolean } & Contents[C];
 
 export interface ChannelOptions {
@@ -122,7 +123,7 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
 
   /** The messages of one connection. */
   private async *receive(address: string): AsyncGenerator<Message<C>, void> {
-    const token = ['orders', 'postings', 'accounts'].includes(this.channel) ? this.client.token : undefined;
+    const token = ['orders', 'postings', 'accounts', 'positions'].includes(this.channel) ? this.client.token : undefined;
     let position = this.seq;
     const request = { ...this.options, signal: undefined, subscribe: this.channel, token, after: position, history: this.history };
     const connection = new Connection<Message<C> & Records & { error?: Problem }>(this.client, address, request, () => (this.failures = 0));

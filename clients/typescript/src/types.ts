@@ -260,6 +260,8 @@ export interface Change {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
+  /** For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. A change that omits it keeps it. */
+  reduceOnly?: boolean | null;
   /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it. */
   stopLossLimit?: Decimal | null;
   /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it. */
@@ -284,6 +286,8 @@ export interface ChangeOf {
   price?: Decimal | null;
   /** The new total quantity, including the filled quantity. */
   quantity?: Decimal | null;
+  /** For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. A change that omits it keeps it. */
+  reduceOnly?: boolean | null;
   /** The order's limit once its stop-loss has triggered. Without it, or with 0, the order executes at the market. A change that omits it keeps it. */
   stopLossLimit?: Decimal | null;
   /** The stop-loss of a limit order: when a trade reaches this price, the rest of the order leaves the book and executes as a stop. A change that omits it keeps it. */
@@ -298,6 +302,70 @@ export interface ChangeOf {
 
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
 export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
+
+/** The terms and state of a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
+export interface ContractInfo {
+  /** The highest final price. Orders have prices below it. */
+  cap: Decimal;
+  /** What the contract pays for, as plain text. */
+  description: string;
+  /** When trading stops or has stopped, in Unix milliseconds. */
+  expiryTime: number;
+  /** The price at which positions are paid. Null until an operator has named it. */
+  finalPrice?: Decimal | null;
+  /** The money that the open positions have paid in. */
+  pool: Decimal;
+  /** Where the contract is in its life. */
+  state: ContractState;
+}
+
+/** An account's position in a contract. The amounts of money exclude fees. */
+export interface ContractPosition {
+  /** The account's name or number. */
+  account: string;
+  /** What was paid for the open quantity. */
+  cost: Decimal;
+  /** The currency of the amounts. */
+  currency: string;
+  /** The average price at which the open quantity was entered. Null if the position has closed. */
+  entryPrice?: Decimal | null;
+  /** The final price if it is known, and otherwise the price of the last trade. */
+  markPrice: Decimal;
+  /** The most that the position can pay: its quantity times the cap. */
+  maxPayout: Decimal;
+  /** The quantity, which is negative for a short position. The channel gives "0" when a position has closed. */
+  quantity: Decimal;
+  /** The result of the quantity that was closed since the position was opened. */
+  realized: Decimal;
+  settlement?: PositionSettlement | null;
+  /** The contract's symbol. */
+  symbol: string;
+  /** The result of closing the position at `markPrice`: `value` less `cost`. */
+  unrealized: Decimal;
+  /** What closing the position at `markPrice` would pay. */
+  value: Decimal;
+}
+
+/** A page of positions in contracts. */
+export interface ContractPositions {
+  /** The next page's cursor: pass it as `after`. Null on the last page. */
+  next?: string | null;
+  /** The open positions, by account. */
+  positions: Array<ContractPosition>;
+}
+
+/** What an order in a contract would cost and could pay. It counts the estimated fills at their prices, and the quantity that would stay open at its limit. */
+export interface ContractPreview {
+  /** What is paid for the quantity that opens a position, with the fee of the whole order. */
+  cost: Decimal;
+  /** The most that the opened quantity can pay: its quantity times the cap. */
+  payout: Decimal;
+  /** What is received for the quantity that closes the account's position, before the fee. */
+  proceeds: Decimal;
+}
+
+/** Where a contract is in its life. */
+export type ContractState = "trading" | "ended" | "settling" | "settled" | "removed";
 
 /** The state of a dead man's switch. */
 export interface Countdown {
@@ -461,6 +529,9 @@ export interface ImportCurrency {
   decimals: number;
 }
 
+/** The kind of an instrument. */
+export type InstrumentKind = "spot" | "contract";
+
 /** An API key. */
 export interface Key {
   /** When the key expires, in Unix milliseconds. Null if it never does. */
@@ -545,6 +616,7 @@ export interface LimitsOf {
 export interface Listing {
   /** The asset that a buyer receives; absent if it receives shares. */
   base?: string | null;
+  contract?: ContractInfo | null;
   /** The quote currency, if the instrument settles on this exchange. */
   currency?: string | null;
   /** Whether the instrument is delisted: it has no orders and stays closed. */
@@ -581,10 +653,12 @@ export interface Listing {
   ticks: Array<TickBand>;
 }
 
-/** All instruments. */
+/** A page of instruments. */
 export interface Listings {
-  /** The instruments, in the order in which they were defined. */
+  /** The instruments, in the order in which they were defined, with contracts last. */
   instruments: Array<Listing>;
+  /** The next page's cursor: pass it as `after`. Absent on the last page. */
+  next?: string | null;
 }
 
 /** An account and its new metadata. */
@@ -609,6 +683,8 @@ export interface Movement {
   balance: Decimal;
   /** The movement's id. Later movements have higher ids. */
   id: string;
+  /** The contract of a settlement. Absent for other types. */
+  symbol?: string | null;
   /** The time of the movement, in Unix milliseconds. */
   time: number;
   /** The id of the trade that caused the movement, if any. */
@@ -618,7 +694,7 @@ export interface Movement {
 }
 
 /** Why money or shares of an account changed. */
-export type MovementType = "deposit" | "withdrawal" | "trade" | "fee" | "correction" | "transfer";
+export type MovementType = "deposit" | "withdrawal" | "trade" | "fee" | "correction" | "transfer" | "settlement";
 
 /** A page of changes to balances and positions. */
 export interface Movements {
@@ -728,6 +804,8 @@ export interface NewOrder {
   price?: Decimal | null;
   /** The order quantity. Give either this or `amount`. */
   quantity?: Decimal | null;
+  /** For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. */
+  reduceOnly?: boolean | null;
   selfTradePrevention?: SelfTradePrevention | null;
   /** Buy or sell. */
   side: Side;
@@ -812,6 +890,8 @@ export interface Order {
   /** The average fill price. Null if nothing is filled. */
   averagePrice?: Decimal | null;
   cancelReason?: CancelReason | null;
+  /** Present if a reduce-only order was cancelled because its position had become too small. */
+  cancelText?: string | null;
   /** The client order id: the Idempotency-Key or `clientOrderId` sent with the order. */
   clientOrderId: string;
   /** When the order was accepted, in Unix milliseconds. */
@@ -832,6 +912,8 @@ export interface Order {
   price?: Decimal | null;
   /** The total quantity, including the filled quantity. */
   quantity: Decimal;
+  /** For an order in a contract: the order may only reduce the account's position, and reserves no money. A replace cannot change this. */
+  reduceOnly?: boolean | null;
   /** The quantity still open. */
   remainingQuantity: Decimal;
   /** The self-trade prevention mode. */
@@ -906,6 +988,16 @@ export interface Position {
   withheld: Decimal;
 }
 
+/** The payment that ended a position. */
+export interface PositionSettlement {
+  /** What the account received. */
+  paid: Decimal;
+  /** The final price. */
+  price: Decimal;
+  /** The quantity that the position had. */
+  quantity: Decimal;
+}
+
 /** How much of a hold is transferred. */
 export interface PostHold {
   /** The amount to post; the rest is released. Default: the full hold. */
@@ -931,7 +1023,7 @@ export interface PostSentOf {
 }
 
 /** Why a balance has changed. */
-export type PostingType = "deposit" | "withdrawal" | "transfer" | "hold" | "post" | "void" | "expire" | "send" | "trade" | "fee" | "correction";
+export type PostingType = "deposit" | "withdrawal" | "transfer" | "hold" | "post" | "void" | "expire" | "send" | "trade" | "fee" | "correction" | "settlement";
 
 /** A change of an account's balance. */
 export interface PostingView {
@@ -963,6 +1055,8 @@ export interface PostingView {
   reference?: string | null;
   /** The position in the log. All postings of a transfer or a group have the same one. */
   seq: number;
+  /** The contract of a settlement. */
+  symbol?: string | null;
   /** The posting time, in Unix milliseconds. */
   time: number;
   /** The destination cluster of a cross-cluster transfer. */
@@ -993,13 +1087,14 @@ export interface Postings {
 export interface Preview {
   /** The average price of the estimated fills. */
   averagePrice?: Decimal | null;
+  contract?: ContractPreview | null;
   /** The fee for the estimated fills. */
   fee: Decimal;
   /** The quantity that would fill immediately. */
   filledQuantity: Decimal;
   /** The unfilled quantity, which would stay open or be cancelled, depending on the time in force. */
   remainingQuantity: Decimal;
-  /** The maximum funds needed: money including the fee for a buy, shares or the base asset for a sell. */
+  /** The maximum funds needed: money including the fee for a buy or in a contract, shares or the base asset for a sell. */
   required: Decimal;
   /** The currency or symbol of `required`. */
   requiredAsset: string;
@@ -1120,6 +1215,8 @@ export interface Ticker {
 
 /** Market summaries of instruments. */
 export interface Tickers {
+  /** The next page's cursor: pass it as `after`. Absent on the last page. */
+  next?: string | null;
   /** One ticker for each instrument, or only for the requested symbol. */
   tickers: Array<Ticker>;
 }

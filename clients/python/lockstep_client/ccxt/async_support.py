@@ -4,6 +4,7 @@
     await exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day, and a stop until it is cancelled.
+Contracts are not among the markets. Orders and trades in them are listed under the exchange's own symbols.
 Histories take `since`, `limit`, and the params `until` and `paginate`.
 `stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
 former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop.
@@ -253,8 +254,16 @@ class lockstep(Exchange):
     async def fetch_time(self, params={}):
         return (await self.call("GET", "time", params))["time"]
 
+    async def call_without_contracts(self, path: str, params: dict) -> dict:
+        """Leaves contracts out of a list, since a program would take them for assets that it owns after buying."""
+        try:
+            return await self.call("GET", path, {"kind": "spot", **params})
+        except BadRequest:
+            # A server of 0.5.0 or earlier has neither contracts nor this parameter.
+            return await self.call("GET", path, params)
+
     async def fetch_markets(self, params={}):
-        listings = (await self.call("GET", "marketdata/instruments", params))["instruments"]
+        listings = (await self.call_without_contracts("marketdata/instruments", params))["instruments"]
         tier = await self.fee_tier() if any(len(listing.get("feeTiers", [])) > 1 for listing in listings) else 0
         markets, assets = {}, {listing.get("base") for listing in listings}
         for listing in sorted(listings, key=lambda listing: listing.get("delisted", False)):
@@ -348,7 +357,7 @@ class lockstep(Exchange):
 
     async def fetch_tickers(self, symbols=None, params={}):
         await self.load_markets()
-        tickers = (await self.call("GET", "marketdata/ticker", params))["tickers"]
+        tickers = (await self.call_without_contracts("marketdata/ticker", params))["tickers"]
         wanted = [ticker for ticker in tickers if not symbols or ticker["symbol"] in self.market_ids(symbols)]
         parsed = [self.parse_ticker(ticker, self.safe_market(ticker["symbol"]), await self.quote_volume(ticker)) for ticker in wanted]
         return self.filter_by_array_tickers(parsed, "symbol", self.market_symbols(symbols))

@@ -5,6 +5,7 @@
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day, and a stop until it is cancelled.
+Contracts are not among the markets. Orders and trades in them are listed under the exchange's own symbols.
 Histories take `since`, `limit`, and the params `until` and `paginate`.
 `stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
 former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop.
@@ -254,8 +255,16 @@ class lockstep(Exchange):
     def fetch_time(self, params={}):
         return (self.call("GET", "time", params))["time"]
 
+    def call_without_contracts(self, path: str, params: dict) -> dict:
+        """Leaves contracts out of a list, since a program would take them for assets that it owns after buying."""
+        try:
+            return self.call("GET", path, {"kind": "spot", **params})
+        except BadRequest:
+            # A server of 0.5.0 or earlier has neither contracts nor this parameter.
+            return self.call("GET", path, params)
+
     def fetch_markets(self, params={}):
-        listings = (self.call("GET", "marketdata/instruments", params))["instruments"]
+        listings = (self.call_without_contracts("marketdata/instruments", params))["instruments"]
         tier = self.fee_tier() if any(len(listing.get("feeTiers", [])) > 1 for listing in listings) else 0
         markets, assets = {}, {listing.get("base") for listing in listings}
         for listing in sorted(listings, key=lambda listing: listing.get("delisted", False)):
@@ -349,7 +358,7 @@ class lockstep(Exchange):
 
     def fetch_tickers(self, symbols=None, params={}):
         self.load_markets()
-        tickers = (self.call("GET", "marketdata/ticker", params))["tickers"]
+        tickers = (self.call_without_contracts("marketdata/ticker", params))["tickers"]
         wanted = [ticker for ticker in tickers if not symbols or ticker["symbol"] in self.market_ids(symbols)]
         parsed = [self.parse_ticker(ticker, self.safe_market(ticker["symbol"]), self.quote_volume(ticker)) for ticker in wanted]
         return self.filter_by_array_tickers(parsed, "symbol", self.market_symbols(symbols))

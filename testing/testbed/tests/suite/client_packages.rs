@@ -119,18 +119,20 @@ pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
     (cluster, [("API", api), ("TOKEN", token), ("OTHER_TOKEN", other)])
 }
 
+/// The address of the first web node's administration API.
+fn admin_address(cluster: &Cluster) -> String {
+    let configuration = cluster.cluster.configuration();
+    format!("http://{}", configuration.extensions.admin[&configuration.node("web-1").unwrap().id])
+}
+
 /// The process that is killed in each round: a web node, or else the leading sequencer.
 const FIVE_KILLS: [Option<&str>; 5] = [Some("web-1"), None, Some("web-2"), None, Some("web-1")];
 
 /// Kills a process in each round of the client, which checks its own results.
 fn run_under_kills(mut client: Command, victims: &[Option<&str>]) {
     let (mut market, variables) = start_market();
+    client.env("ADMIN", admin_address(&market));
     let cluster = &mut market.cluster;
-    let configuration = cluster.configuration();
-    client.env(
-        "ADMIN",
-        format!("http://{}", configuration.extensions.admin[&configuration.node("web-1").unwrap().id]),
-    );
     let mut client = client.envs(variables).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(client.stdout.take().unwrap()).lines().map(Result::unwrap);
     for web in victims {
@@ -208,6 +210,20 @@ fn the_typescript_client_has_each_request_executed_once_and_misses_nothing() {
     let Some(typescript) = Installation::typescript() else { return };
     succeed(&mut typescript.shell(r#"node outcomes.mjs "$ROOT/clients/outcomes.json""#));
     run_under_kills(typescript.shell("exec node failover.mjs"), &FIVE_KILLS);
+}
+
+#[test]
+fn the_clients_list_trade_and_settle_contracts() {
+    let programs = [
+        (Installation::python(), r#"python3 "$ROOT/clients/python/tests/contracts.py""#),
+        (Installation::typescript(), "node contracts.mjs"),
+    ];
+    let (market, variables) = start_market();
+    for (installation, program) in programs {
+        if let Some(installation) = installation {
+            succeed(installation.shell(program).envs(variables.clone()).env("ADMIN", admin_address(&market)));
+        }
+    }
 }
 
 #[test]

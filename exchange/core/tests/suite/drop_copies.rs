@@ -11,9 +11,7 @@ use wire::command::{
     OperatorAction, SetDropCopy, Side, StatusRequest,
 };
 use wire::event::RejectReason;
-use wire::{
-    AccountId, ClOrdId, EventKind, Outbound, ParticipantId, ParticipantName, ReportSeq, SessionId, TradeId,
-};
+use wire::{AccountId, ClOrdId, Outbound, ParticipantId, ParticipantName, ReportSeq, SessionId, TradeId};
 
 use Side::{Buy, Sell};
 
@@ -54,9 +52,9 @@ fn refusal(events: &[SentEvent]) -> Option<RejectReason> {
 }
 
 /// The events that a session received; for a copy, with the number and the session of the original.
-fn to(session: SessionId, events: &[SentEvent]) -> Vec<(EventKind, Option<(Outbound, SessionId)>)> {
+fn to(session: SessionId, events: &[SentEvent]) -> Vec<(&'static str, Option<(Outbound, SessionId)>)> {
     let its = events.iter().filter(|events| events.session == session);
-    its.map(|events| (events.body.kind(), events.copy)).collect()
+    its.map(|events| (events.body.name(), events.copy)).collect()
 }
 
 /// An order without an account, as Bob's are.
@@ -86,8 +84,8 @@ fn a_session_subscribed_by_session_account_and_participant_receives_one_copy() {
     give(&mut venue, DAVE, MassScope::Account, VAULT);
     let events = venue.send(&order(ALICE, "a", Buy, 10, 100));
     let copied = Some((events[0].outbound, ALICE));
-    assert_eq!(to(CAROL, &events), [(EventKind::Accepted, copied)]);
-    assert_eq!(to(DAVE, &events), [(EventKind::Accepted, copied)]);
+    assert_eq!(to(CAROL, &events), [("Accepted", copied)]);
+    assert_eq!(to(DAVE, &events), [("Accepted", copied)]);
     assert_eq!(events.len(), 3);
     // Both sides of a match are reported, and the copies of a report follow it at once.
     give(&mut venue, CAROL, MassScope::Session, BOB.0);
@@ -130,7 +128,7 @@ fn a_drop_copy_session_cannot_enter_orders() {
     accepted(&venue.send(&unbound(order(CAROL, "before", Buy, 10, 90))));
     give(&mut venue, CAROL, MassScope::Session, ALICE.0);
     assert_eq!(reason(&venue.send(&unbound(order(CAROL, "c", Buy, 10, 100)))), RejectReason::DropCopyOnly);
-    assert_eq!(to(CAROL, &venue.send(&cancel(CAROL, "x", "before", Buy)))[0].0, EventKind::Cancelled);
+    assert_eq!(to(CAROL, &venue.send(&cancel(CAROL, "x", "before", Buy)))[0].0, "Cancelled");
     venue.send(&copying(CAROL, MassScope::Session, ALICE.0, DropCopy::Ended));
     accepted(&venue.send(&unbound(order(CAROL, "c", Buy, 10, 100))));
     assert_eq!(venue.send(&order(ALICE, "a", Buy, 10, 90)).len(), 1, "and is told no more");

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod cancel_on_disconnect;
+mod contracts_model;
 #[path = "../../../../exchange/fix/tests/suite/support/corpus.rs"]
 mod corpus;
 mod drop_copies;
@@ -23,6 +24,7 @@ mod rules_accounts;
 mod rules_age;
 mod rules_auction;
 mod rules_continuous;
+mod rules_contracts;
 mod rules_day_end;
 mod rules_fractions;
 mod rules_ids;

@@ -125,14 +125,14 @@ fn progress(seed: u64, commands: usize) {
 
 /// With LOCKSTEP_MODEL_SHOW set, prints how often everything occurred.
 #[expect(clippy::print_stderr, reason = "the environment variable asks for it")]
-fn show(coverage: &Coverage) {
+pub(crate) fn show(coverage: &Coverage) {
     if std::env::var_os("LOCKSTEP_MODEL_SHOW").is_some() {
         eprintln!("{coverage}");
     }
 }
 
 /// The number of commands of all long runs together.
-fn commands() -> usize {
+pub(crate) fn commands() -> usize {
     match std::env::var("LOCKSTEP_MODEL_COMMANDS") {
         Ok(count) => count.parse().expect("LOCKSTEP_MODEL_COMMANDS is a number of commands"),
         Err(_) => 1_000_000,
@@ -140,7 +140,7 @@ fn commands() -> usize {
 }
 
 /// LOCKSTEP_MODEL_SEED changes the seeds of all long runs.
-fn other_seed() -> u64 {
+pub(crate) fn other_seed() -> u64 {
     match std::env::var("LOCKSTEP_MODEL_SEED") {
         Ok(seed) => seed.parse().expect("LOCKSTEP_MODEL_SEED is a number"),
         Err(_) => 0,
@@ -272,6 +272,7 @@ fn every_kind_of_command_gives_the_models_events_and_books() {
     let mut coverage = long_run(Under { from: 5_000, ..LATEST }, [20_261_226, 3]);
     coverage.merge(&run_with_customers(4 + other_seed()));
     coverage.merge(&run_of_rules_8());
+    coverage.merge(&crate::contracts_model::agreed(6 + other_seed(), 10_000));
     coverage.merge(&run_with_old_orders(5 + other_seed()));
     assert_eq!(coverage.missing_commands(), [""; 0], "the generator and the model know all of `wire`");
     for what in [

@@ -14,8 +14,18 @@ use wire::extension::{ExecutionChange, LastReport, OrderState};
 use wire::{AccountId, CurrencyId, InstrumentId, Money, Notional, Outbound, Price, Qty, TradeId};
 
 impl Model {
+    /// What is checked in fact. A contract is announced with risk checks, but checks funds too.
     pub(super) fn checks(&self, instrument: InstrumentId) -> Checks {
-        self.instruments[&instrument.0].terms.checks
+        if self.is_contract(instrument) {
+            Checks::Funds
+        } else {
+            self.instruments[&instrument.0].terms.checks
+        }
+    }
+
+    /// The value of one unit of quantity at one unit of price.
+    pub fn unit_value(&self, instrument: InstrumentId) -> i128 {
+        self.value(instrument, 1, 1)
     }
 
     /// Price × quantity in the smallest unit of the currency, or in units of the value without a currency.
@@ -42,23 +52,29 @@ impl Model {
         if self.checks(instrument) != Checks::Funds {
             return 0;
         }
-        self.part(self.value(instrument, price, qty), rate)
+        self.part(self.value(instrument, self.fee_price(instrument, price), qty), rate)
     }
 
     pub(super) fn with_taker_fee(&self, order: &Order, value: i128) -> i128 {
         value + self.part(value, order.fees.taker)
     }
 
-    /// The money that an open buy withholds.
+    /// The money that an open buy withholds, or any open order in a contract.
     pub(super) fn required_funds(&self, order: &Order) -> i128 {
-        let value = self.value(order.ask.instrument, order.funded_at, order.leaves());
-        value + self.part(value, { order.fees.maker }.max(order.fees.taker))
+        let (id, price, qty) = (order.ask.instrument, order.funded_at, order.leaves());
+        let charged = self.value(id, self.fee_price(id, price), qty);
+        self.value(id, self.margin(id, order.ask.side, price), qty)
+            + self.part(charged, { order.fees.maker }.max(order.fees.taker))
     }
 
     /// The currency and the amount that an open order withholds; `None` if it withholds shares, or nothing.
     fn withheld_by(&self, order: &Order) -> Option<(u16, i128)> {
         let terms = &self.instruments[&order.ask.instrument.0].terms;
         match order.ask.side {
+            _ if order.is_reduce_only => None,
+            _ if self.is_contract(order.ask.instrument) => {
+                Some(({ terms.currency }.0, self.required_funds(order)))
+            }
             _ if terms.checks != Checks::Funds => None,
             Side::Buy => Some(({ terms.currency }.0, self.required_funds(order))),
             Side::Sell if self.fault == Some(Fault::BaseAssetNotWithheld) => None,
@@ -247,6 +263,12 @@ impl Model {
         if old.is_none() && over(i128::from(held.open_orders) + 1, i128::from(limits.open_orders)) {
             return Err(RejectReason::OpenOrdersLimit);
         }
+        if self.is_contract(instrument) && reach > 1 << 60 {
+            return Err(RejectReason::PositionLimit);
+        }
+        if order.is_reduce_only {
+            return self.check_reduce_only(order, old);
+        }
         if let Some((currency, needed)) = self.withheld_by(order) {
             let withheld = old.and_then(|old| self.withheld_by(old)).map_or(0, |(_, amount)| amount);
             let cost = if order.ask.side == Side::Buy { cost } else { 0 };
@@ -262,7 +284,7 @@ impl Model {
     /// Moves money and shares of a trade: `way` is 1 to settle it, -1 to reverse it.
     pub(super) fn settle(&mut self, trade: &Trade, way: i128) {
         let checks = self.checks(trade.instrument);
-        if checks == Checks::None {
+        if checks == Checks::None || self.is_contract(trade.instrument) {
             return;
         }
         let (buyer, seller) = (trade.buyer.account.0, trade.seller.account.0);
@@ -313,6 +335,9 @@ impl Model {
             return self.refuse(0x4C, RejectReason::UnknownTrade);
         };
         let trade = self.trades[at];
+        if trade.instrument.is_contract() {
+            return self.refuse(0x4C, RejectReason::UnsupportedOrder);
+        }
         let Some(leaves_debt) = self.settle_again(0x4C, &trade, None) else { return };
         self.trades[at].undone = true;
         let act: OperatorAction = c.act;
@@ -426,6 +451,9 @@ impl Model {
             return self.refuse(0x4D, RejectReason::UnknownTrade);
         };
         let (price, qty, mut trade) = ({ c.price }.0, { c.qty }.0, self.trades[at]);
+        if trade.instrument.is_contract() {
+            return self.refuse(0x4D, RejectReason::UnsupportedOrder);
+        }
         let terms = &self.instruments[&trade.instrument.0].terms;
         let prices = (1..=1 << 40).contains(&price) && price % { terms.tick }.0 == 0;
         let qtys = (1..=1 << 40).contains(&qty) && qty % { terms.lot }.0 == 0;

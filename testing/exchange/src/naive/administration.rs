@@ -98,11 +98,10 @@ impl Model {
 
     fn define_instrument(&mut self, c: &DefineInstrument) -> Result<(), RejectReason> {
         let mut t: InstrumentTerms = c.terms;
-        while self.chooses_number() && self.instruments.contains_key(&{ t.instrument }.0) {
+        while self.chooses_number() && self.is_slot_taken({ t.instrument }.0) {
             t.instrument.0 += 1;
         }
-        let taken = self.instruments.contains_key(&{ t.instrument }.0)
-            || self.instruments.values().any(|i| i.terms.symbol == t.symbol);
+        let taken = self.is_slot_taken({ t.instrument }.0) || self.is_symbol_taken(t.symbol);
         let currency = match self.currencies.get(&{ t.currency }.0) {
             Some((decimals, _)) => (0..=12).contains(
                 &(i32::from(*decimals) - i32::from(t.price_decimals) - i32::from(self.qty_decimals(&t))),
@@ -267,6 +266,9 @@ impl Model {
         if !self.instruments.contains_key(&instrument.0) {
             return Err(RejectReason::UnknownInstrument);
         }
+        if self.is_contract(instrument) {
+            return Err(RejectReason::UnsupportedOrder);
+        }
         let total = self.shares.get(&instrument.0).copied().unwrap_or(0);
         let comes_in = c.direction == Transfer::Deposit;
         if qty == 0 || self.base_of(instrument).is_some() || (comes_in && total + qty > 1 << 60) {
@@ -334,6 +336,9 @@ impl Model {
         let (Ok(controls), true) = (controls, are_valid_bands(&bands)) else {
             return Err(RejectReason::OutOfRange);
         };
+        if instrument.is_contract() && controls.is_some_and(|controls| controls != Default::default()) {
+            return Err(RejectReason::UnsupportedOrder);
+        }
         if { bands.reference }.0 != 0 {
             known.set_reference({ bands.reference }.0, self.last_trade);
         }
@@ -481,11 +486,15 @@ impl Model {
             }
         }
         let is_over = |phase| phase == Phase::Closed || (self.rules >= 6 && phase == Phase::Halted);
-        if !self.instruments.values().all(|known| is_over(known.terms.phase)) {
+        if !self
+            .instruments
+            .iter()
+            .all(|(id, known)| is_over(known.terms.phase) || self.is_contract(InstrumentId(*id)))
+        {
             return Err(RejectReason::MarketNotClosed);
         }
         for (id, known) in self.instruments.clone() {
-            if known.terms.phase == Phase::Halted {
+            if known.terms.phase == Phase::Halted || self.is_contract(InstrumentId(id)) {
                 self.close(InstrumentId(id));
             }
         }
@@ -544,6 +553,7 @@ impl Model {
         if self.rules >= 3 {
             self.begin_forgetting();
         }
+        self.remove_settled();
         self.announce(DayEnded { act });
         if self.rules >= 2 {
             self.day_began = self.now;

@@ -56,6 +56,11 @@ impl Model {
         let is_kept = self.rules >= 7 && self.attached.get().value::<wire::operators::KeepHalts>().is_some();
         match (self.phase(id), c.phase) {
             _ if self.markets[&id.0].is_delisted => return false,
+            step if self.is_contract(id)
+                && (scheduled || !matches!(step, (Continuous, Halted) | (Halted, Continuous))) =>
+            {
+                return false;
+            }
             (Halted, to) if (scheduled || is_kept) && self.fault != Some(Fault::CalendarLiftsHalts) => {
                 if to == Closed {
                     self.close(id);

@@ -182,10 +182,12 @@ impl Model {
         if (asked.instrument, asked.side, asked.kind) != (old.ask.instrument, old.ask.side, old.ask.kind)
             || !same_life
             || wire::OrderId(old.id).is_quote()
+            || self.requested_reduce_only().is_some_and(|flag| flag != old.is_reduce_only)
         {
             return Err(RejectReason::OrderMismatch);
         }
         asked.min = 0;
+        self.check_contract_terms(&asked)?;
         let (mut asked, condition) = self.requested_condition(asked, Some(old), unnamed)?;
         self.check_terms(&asked)?;
         self.check_tick_table(&asked, Some(&old.ask))?;

@@ -24,6 +24,7 @@ fn account_of(event: &OwnedEvent) -> Option<u32> {
         OwnedEvent::Replaced(b) => b.order.account,
         OwnedEvent::Triggered(b) => b.order.account,
         OwnedEvent::Restated(b) => b.order.account,
+        OwnedEvent::PositionSettled(b) => b.account,
         OwnedEvent::TradeBusted(b) => b.trade.account,
         OwnedEvent::TradeCorrected(b) => b.trade.account,
         _ => return None,
@@ -39,7 +40,10 @@ impl Model {
         extension: Option<OwnedExtension>,
     ) {
         let Some(account) = account_of(event) else { return };
-        let participant = self.participant_of(session);
+        let participant = match event {
+            OwnedEvent::PositionSettled(_) => self.account_owner(account).expect("it has a position"),
+            _ => self.participant_of(session),
+        };
         let mut recipients: Vec<u32> = self
             .copies
             .iter()

@@ -107,6 +107,14 @@ pub enum Fault {
     FailedChainKeepsMoney,
     /// The upper bound of a balance does not count the holds for it.
     UpperBoundIgnoresHolds,
+    /// A contract's fee is charged on the price, even where that is the greater margin.
+    FeeOnThePrice,
+    /// Closing a part of a position rounds its share of the cost up.
+    CostRoundedUp,
+    /// A position that shrinks loses its oldest reduce-only orders first.
+    OldestReduceOnlyCancelled,
+    /// The symbol of a removed contract is not reserved.
+    SymbolFreeAtOnce,
 }
 
 impl Fault {
@@ -164,6 +172,10 @@ impl Fault {
         Self::BaseAssetNotWithheld,
         Self::RevokedKeyActs,
     ];
+
+    /// Those of contracts.
+    pub const CONTRACTS: [Self; 4] =
+        [Self::FeeOnThePrice, Self::CostRoundedUp, Self::OldestReduceOnlyCancelled, Self::SymbolFreeAtOnce];
 
     /// Those of the ledger.
     pub const LEDGER: [Self; 8] = [

@@ -13,7 +13,7 @@ pub(super) struct Offer {
     pub(super) qty: u64,
     pub(super) value: i128,
     /// The last price that was looked at; 0 for none.
-    last: i64,
+    pub(super) last: i64,
 }
 
 impl Model {
@@ -78,6 +78,7 @@ impl Model {
     pub(super) fn funding_price(&self, order: &Order, at_once: bool) -> i64 {
         match order.ask.side {
             _ if self.rules < 6 || order.ask.has_limit() => order.valued_at(),
+            _ if self.is_contract(order.ask.instrument) => order.funded_at,
             Side::Sell => order.limit,
             Side::Buy if at_once => 0,
             Side::Buy => self.measured_from(&order.ask),
@@ -86,7 +87,10 @@ impl Model {
 
     /// The order's value for the limits, and what it pays at once.
     pub(super) fn value_and_cost(&self, order: &Order, at_once: bool) -> (i128, i128) {
-        let Ask { instrument, qty, .. } = order.ask;
+        let Ask { instrument, qty, side, .. } = order.ask;
+        if self.is_contract(instrument) {
+            return (self.value(instrument, self.margin(instrument, side, order.funded_at), qty), 0);
+        }
         if self.rules < 6 || order.ask.has_limit() {
             return (self.value(instrument, order.valued_at(), qty), 0);
         }

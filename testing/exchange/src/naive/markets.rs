@@ -92,6 +92,9 @@ impl Model {
         let before = self.markets.get(&id.0).ok_or(RejectReason::UnknownInstrument)?.clone();
         let changed = |model: &Self| model.changed(model.instruments[&id.0].terms, before.clone());
         if changed(self).ok_or(RejectReason::OutOfRange)?.1.is_delisted {
+            if self.is_contract(id) {
+                return Err(RejectReason::UnsupportedOrder);
+            }
             let orders = self.open_where(|o| o.ask.instrument == id);
             self.cancel_without_result(&orders, CancelReason::Operator);
             if self.phase(id) != Phase::Closed && self.rules >= 10 {

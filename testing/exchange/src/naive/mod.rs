@@ -6,6 +6,7 @@ mod accounts;
 mod administration;
 mod auction;
 mod cancel_replace;
+mod contracts;
 mod customers;
 mod disconnects;
 mod drop_copies;
@@ -19,6 +20,7 @@ mod markets;
 mod new_order;
 mod operators;
 mod order;
+mod positions;
 mod prices;
 mod quotes;
 mod sessions;
@@ -206,6 +208,7 @@ pub struct Model {
     /// The chain of the last `EpochStart` or `RulesVersion`, under rules 6.
     history: u64,
     rules_7: operators::Rules7,
+    contracts: contracts::Contracts,
 }
 
 impl Model {
@@ -288,6 +291,7 @@ impl Model {
             acting: None,
             history: 0,
             rules_7: operators::Rules7::default(),
+            contracts: contracts::Contracts::default(),
         }
     }
 
@@ -314,6 +318,8 @@ impl Model {
             self.instruments.clone().into_keys().for_each(|id| self.report_unfunded(InstrumentId(id)));
         }
         self.end_calls();
+        self.expire_contracts();
+        self.settle_due_slice(None);
         if self.rules >= 9 {
             self.free_holdings();
         }
@@ -360,7 +366,10 @@ impl Model {
             ExtraCommand::LedgerBatch(c) => return self.execute_batch(c),
             ExtraCommand::MassQuote(c) => return self.mass_quote(c),
             ExtraCommand::RecallIds(_) if self.rules >= 7 => return self.recall_ids(),
-            ExtraCommand::NextSlice(c) if self.rules >= 9 => return self.report_due_slice(Some(c.after)),
+            ExtraCommand::NextSlice(c) if self.rules >= 9 => {
+                self.report_due_slice(Some(c.after));
+                return self.settle_due_slice(Some(c.after));
+            }
             ExtraCommand::ResetTime(_) => return,
             _ if self.rules < 6 => Err(RejectReason::OutOfRange),
             ExtraCommand::SetReference(c) => self.set_reference(c),
@@ -381,7 +390,19 @@ impl Model {
                 self.max_order_age = Some({ c.limit }.0);
                 Ok(())
             }
-            ExtraCommand::SetMaxOrderAge(_) => Err(RejectReason::OutOfRange),
+            ExtraCommand::ListContract(c) if self.rules >= 10 => {
+                self.list_contract(c).map(|()| self.announce_nothing(c.act))
+            }
+            ExtraCommand::EndContract(c) if self.rules >= 10 => {
+                self.end_contract(c).map(|()| self.announce_nothing(c.act))
+            }
+            ExtraCommand::SettleContract(c) if self.rules >= 10 => {
+                self.settle_contract(c).map(|()| self.announce_nothing(c.act))
+            }
+            ExtraCommand::SetMaxOrderAge(_)
+            | ExtraCommand::ListContract(_)
+            | ExtraCommand::EndContract(_)
+            | ExtraCommand::SettleContract(_) => Err(RejectReason::OutOfRange),
             ExtraCommand::VoidHold(c) => self.void_hold(c),
             other => self.execute_rules_7(other),
         };
@@ -398,6 +419,7 @@ impl Model {
         self.moved.values_mut().for_each(|(_, at)| *at = now.min(*at));
         self.shorten_disconnects();
         self.shorten_calls();
+        self.reset_contract_times();
     }
 
     fn execute(&mut self, command: &Command<'_>, extension: Option<CommandExtension<'_>>) {
@@ -605,12 +627,26 @@ impl Model {
 
     /// Reports a cancelled order, which is in no list any more.
     fn report_cancelled(&mut self, order: &Order, reason: CancelReason, request: ClOrdId) {
+        self.report_cancelled_with(order, reason, request, None);
+    }
+
+    fn report_cancelled_with(
+        &mut self,
+        order: &Order,
+        reason: CancelReason,
+        request: ClOrdId,
+        more: Option<OwnedExtension>,
+    ) {
         let over = matches!(reason, CancelReason::Expired | CancelReason::AuctionRemainder);
         let status = if over { OrderStatus::Expired } else { OrderStatus::Cancelled };
         self.leak(order);
         let view = OrderView { status, leaves: wire::Qty(0), ..order.view() };
         self.cl_ord_ids.insert((order.session, order.cl_ord_id), ClOrdIdUse::Closed(order.id, view));
-        self.report(order.session, Cancelled { order: view, request, reason, reserved: [0; 3] });
+        self.report_extended(
+            order.session,
+            Cancelled { order: view, request, reason, reserved: [0; 3] },
+            more,
+        );
     }
 
     /// The numbers of the open orders that `wanted` selects, lowest first.

@@ -242,6 +242,7 @@ impl Model {
             triggered: false,
             at_market: None,
             condition: Condition::None,
+            is_reduce_only: self.requested_reduce_only() == Some(true),
         };
         order.show();
         order
@@ -292,6 +293,7 @@ impl Model {
         order.condition = condition;
         self.check_stop_loss(&order, None)?;
         order.funded_at = self.funding_price(&order, at_once);
+        self.limit_market_order(&mut order);
         self.check_room(&order)?;
         self.check_account(&order)?;
         if self.self_stopped.contains(&order.participant) {
@@ -345,7 +347,8 @@ impl Model {
             self.report_crossed(&Ask::of(&c.terms), self.participant_of(c.session));
         }
         let completed = self
-            .quantity_of(c)
+            .check_contract_terms(&Ask::of(&c.terms))
+            .and_then(|()| self.quantity_of(c))
             .and_then(|qty| self.requested_condition(Ask { qty, ..Ask::of(&c.terms) }, None, 0));
         let with =
             |(ask, _): (Ask, _)| Terms { qty: Qty(ask.qty), stop_price: wire::Price(ask.stop), ..c.terms };

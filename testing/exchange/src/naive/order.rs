@@ -149,6 +149,7 @@ pub(super) struct Order {
     /// While its stop-loss executes at the market under rules 10: the plain stop that it trades like.
     pub(super) at_market: Option<Ask>,
     pub(super) condition: Condition,
+    pub(super) is_reduce_only: bool,
 }
 
 impl Order {

@@ -67,7 +67,7 @@ impl Model {
         let Quoting { groups, at_halt, on_disconnect, .. } = &mut self.quoting;
         at_halt.extend(attached.value().map(|PullAtHalt(pulls)| (c.session, pulls != 0)));
         on_disconnect.extend(attached.value().map(|PullOnDisconnect(pulls)| (c.session, pulls != 0)));
-        for id in named.iter().filter(|id| self.instruments.contains_key(&id.0)) {
+        for id in named.iter().filter(|id| self.instruments.contains_key(&id.0) && !id.is_contract()) {
             let Some(limit) = attached.value::<QuantityProtection>() else { break };
             let has_limit = { limit.qty }.0 + { limit.net_qty }.0 > 0;
             let is_wanted = |group: &Group| {
@@ -217,7 +217,8 @@ impl Model {
             .filter(|side| is_valid && wanted(*side).1 > 0 && !staying.contains(side))
         {
             let terms = Terms::limit(instrument, side, entry.side(side).price, entry.side(side).qty);
-            if self.instruments.contains_key(&instrument.0) && !self.is_protected(c.session, instrument) {
+            let is_quotable = self.instruments.contains_key(&instrument.0) && !self.is_contract(instrument);
+            if is_quotable && !self.is_protected(c.session, instrument) {
                 self.enter_quote(
                     c,
                     entry.name.id,

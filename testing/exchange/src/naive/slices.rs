@@ -16,7 +16,7 @@ pub(super) enum Unreported {
 }
 
 impl Model {
-    fn slice_len(&self) -> usize {
+    pub(super) fn slice_len(&self) -> usize {
         (self.most_open_orders() / 256).clamp(4, 2_048)
     }
 

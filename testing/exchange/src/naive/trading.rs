@@ -3,6 +3,7 @@
 use super::order::{LadderKind, Order};
 use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
+use crate::support::OwnedExtension;
 use wire::command::{Algorithm, OrderType, Phase, SelfTrade, Side, TimeInForce};
 use wire::event::{CancelReason, Filled, Liquidity, OrderView, Restated, Triggered};
 use wire::extension::LastReport;
@@ -353,6 +354,10 @@ impl Model {
         if resting.leaves() > 0 {
             self.orders.insert(at, resting);
         }
+        if self.is_contract(incoming.ask.instrument) {
+            self.trim_reduce_only(resting.account, incoming.ask.instrument);
+            self.trim_reduce_only(incoming.account, incoming.ask.instrument);
+        }
     }
 
     /// One match, reported to the first order, then to the second. Neither is in a list.
@@ -409,7 +414,8 @@ impl Model {
                 0 | 1 => (0, LastReport::Unknown),
                 _ => (self.next_event(), LastReport::Fill),
             };
-            self.report(order.session, body);
+            let change = self.is_contract(instrument).then(|| self.fill_position(order, price, qty, fee));
+            self.report_extended(order.session, body, change.map(OwnedExtension::Position));
             if roles[at] != Liquidity::Auction {
                 self.count_fill(order, qty);
             }
@@ -440,7 +446,7 @@ impl Model {
         let kept = self.limits.trades as usize;
         if self.trades.len() > kept {
             let oldest = self.trades.remove(0);
-            if !oldest.undone {
+            if !oldest.undone && !oldest.instrument.is_contract() {
                 self.instrument_mut(oldest.instrument).prices.settled = (oldest.price, oldest.id);
                 self.secure_trade(oldest.instrument, oldest.id, oldest.price);
             }

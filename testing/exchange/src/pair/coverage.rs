@@ -1,8 +1,9 @@
 //! Which commands, events and reasons a run has had, so that a test can require all of them.
 
-use crate::support::{OwnedEvent, SentEvent};
+use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
 use std::collections::BTreeMap;
 use wire::batch::{ActionKind, Operations};
+use wire::command::Side;
 use wire::event::{CancelReason, Liquidity, RejectReason};
 use wire::{CommandKind, EventKind, ExtraCommandKind, Frame, Rules};
 
@@ -160,7 +161,7 @@ impl Coverage {
         if is_copy {
             return self.add(COPY.to_owned());
         }
-        self.add(format!("{:?}", event.kind()));
+        self.add(event.name().to_owned());
         match event {
             OwnedEvent::RulesActivated(b) if { b.rules } >= Rules(2) => {
                 self.add(RULES_2.to_owned());
@@ -211,6 +212,51 @@ impl Coverage {
             }
             _ => {}
         }
+    }
+
+    /// Counts what an event shows of contracts. Each name begins with `contract`.
+    pub fn note_contracts(&mut self, event: &SentEvent) {
+        let mut add = |has: bool, what: &str| has.then(|| self.add(format!("contract {what}")));
+        match (&event.body, event.more) {
+            (OwnedEvent::PositionSettled(_), _) if event.copy.is_some() => add(true, "settlement copied"),
+            _ if event.copy.is_some() => None,
+            (OwnedEvent::InstrumentDefined(b), Some(_)) => {
+                add({ b.terms.instrument }.0 >> 16 > 1, "in a used slot")
+            }
+            (OwnedEvent::ContractChanged(_), Some(_)) => add(true, "slice used up"),
+            (OwnedEvent::ContractChanged(b), None) => {
+                add(true, &format!("{} by {}", b.contract.state.name(), b.act.by))
+            }
+            (OwnedEvent::PositionSettled(b), _) => {
+                add(event.session.0 == 0, "settlement without a session");
+                add({ b.account }.0 >= 1 << 20, "settlement of an opened account")
+            }
+            (OwnedEvent::Filled(b), Some(OwnedExtension::Position(change))) => {
+                let sign = if b.order.terms.side == Side::Buy { 1 } else { -1 };
+                let after = i128::from(change.position.size) * sign;
+                add(true, &format!("fill of a {:?} order", b.order.terms.order_type));
+                add(after == 0, "fill that closes");
+                add(after > 0 && after < i128::from({ b.last_qty }.0), "fill that changes sides");
+                add(
+                    change.position.cost.checked_rem(after).is_some_and(|rest| rest != 0),
+                    "fill with an uneven cost",
+                );
+                add({ b.fee }.0 < 0, "fill with a rebate");
+                add({ b.order.account }.0 >= 1 << 20, "fill of an opened account")
+            }
+            (OwnedEvent::Cancelled(_), Some(OwnedExtension::PositionShrank)) => add(true, "position shrank"),
+            (OwnedEvent::Cancelled(b), _) => {
+                add({ b.order.terms.instrument }.is_contract(), &format!("cancel, {:?}", b.reason))
+            }
+            (OwnedEvent::Replaced(b), _) => add({ b.order.terms.instrument }.is_contract(), "replace"),
+            (OwnedEvent::Rejected(b), _) => {
+                add({ b.order.terms.instrument }.is_contract(), &format!("order, {:?}", b.reason))
+            }
+            (OwnedEvent::CancelRejected(b), _) => {
+                add({ b.instrument }.is_contract(), &format!("{:?}, {:?}", b.response_to, b.reason))
+            }
+            _ => None,
+        };
     }
 
     pub fn count(&self, what: &str) -> u64 {

@@ -1,5 +1,6 @@
 //! Generates commands from raw numbers: which command, from which gateway, and when.
 
+use super::contracts::{self, ContractIds};
 use super::keys::with_sender;
 use super::markets::WITH_BASE;
 use super::{Draw, OwnedCommand, Pair, Step};
@@ -38,6 +39,8 @@ pub struct Generator {
     pub(super) further_sessions: Vec<SessionId>,
     /// While an operation of a batch is drawn: whose it is.
     pub(super) sender: Option<SessionId>,
+    /// `None` unless operators list contracts.
+    contracts: Option<ContractIds>,
 }
 
 /// How many ClOrdIDs are remembered.
@@ -64,6 +67,7 @@ impl Generator {
             tokens: 0,
             further_sessions: Vec::new(),
             sender: None,
+            contracts: None,
         }
     }
 
@@ -81,6 +85,16 @@ impl Generator {
     /// afterwards walks through large tables. That is too slow for long runs.
     pub fn with_customers(self) -> Self {
         Self { creates_customers: true, ..self }
+    }
+
+    /// The same with contracts, which get most of the orders. They need free slots, as in [`super::WITH_CONTRACTS`]. Under
+    /// rules 9, their commands are generated too, and rejected.
+    pub fn with_contracts(self) -> Self {
+        Self { contracts: Some(ContractIds::default()), ..self }
+    }
+
+    fn has_contracts(&self) -> bool {
+        self.contracts.is_some() && self.latest >= Rules(9)
     }
 
     /// From now on, also generates what these rules have.
@@ -166,6 +180,10 @@ impl Generator {
         let pause = draw.weighed(&[(20, 0), (8, 1), (4, 5), (1, 40)]);
         let call_ends = pair.model.has_timed_call() && draw.one_in(8);
         pair.venue.log.now.0 += if call_ends { 700_000 } else { pause };
+        if self.has_contracts() {
+            pair.venue.log.now.0 += contracts::time_jump(&pair.model, &mut draw.fork());
+            self.contracts.iter_mut().for_each(|ids| ids.update(&pair.model));
+        }
         self.now = pair.venue.log.now.0 + 1;
         let (source, incarnation, command) = self.next(&pair.model, &mut draw);
         if command.encoded().kind() == wire::ExtraCommandKind::ResetTime as u8 {
@@ -179,6 +197,8 @@ impl Generator {
         self.further_sessions =
             if has_rules_6 { self.further_sessions(model, &mut d.fork()) } else { Vec::new() };
         let command = if has_rules_6 { self.command(model, &mut d.fork()) } else { self.command(model, d) };
+        let command =
+            if self.has_contracts() { contracts::adapted(command, model, &mut d.fork()) } else { command };
         let command = if self.latest >= Rules(9) {
             super::attached::with_rules_9(command, model, &mut d.fork())
         } else {
@@ -199,6 +219,11 @@ impl Generator {
     }
 
     fn command(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+        if self.has_contracts()
+            && let Some(command) = self.about_contracts(model, &mut d.fork())
+        {
+            return command;
+        }
         if let Some(command) = self.go_on(model, d) {
             return command;
         }
@@ -347,6 +372,11 @@ impl Generator {
 
     /// An instrument, rarely one that does not exist.
     pub(super) fn any_instrument(&mut self, d: &mut Draw) -> InstrumentId {
+        if self.has_contracts()
+            && let Some(id) = self.contracts.as_ref().and_then(|ids| ids.any(&mut d.fork()))
+        {
+            return id;
+        }
         if self.latest >= Rules(6) && d.one_in(4) {
             return d.of(&WITH_BASE);
         }

@@ -13,7 +13,7 @@ use zerocopy::IntoBytes;
 pub(super) const WITH_BASE: [InstrumentId; 2] = [InstrumentId(6), InstrumentId(7)];
 
 /// Mostly tables that the generated prices fit, around 1,000; rarely invalid ones.
-fn with_ticks(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
+pub(super) fn with_ticks(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
     let bands: &[(i64, i64)] = d.weighed(&[
         (12, &[(0, 5)][..]),
         (6, &[(0, 5), (1_000, 10)]),
@@ -28,7 +28,7 @@ fn with_ticks(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
 }
 
 /// Tiers with rebates, some above the taker's fee; rarely invalid ones.
-fn with_fees(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
+pub(super) fn with_fees(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
     let tiers: &[(i32, i32)] = d.weighed(&[
         (4, &[(1_003, 2_507)][..]),
         (8, &[(1_003, 2_507), (-499, 1_201), (-1_900, 701)]),

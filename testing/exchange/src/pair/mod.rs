@@ -2,10 +2,12 @@
 
 mod attached;
 mod batches;
+mod contracts;
 mod coverage;
 mod draw;
 mod encoded;
 mod generator;
+mod invariants;
 mod keys;
 mod ledger;
 mod markets;
@@ -25,7 +27,7 @@ pub use shrink::{Step, shortest};
 use crate::naive::{Fault, Market, Model};
 use crate::support::{Log, OwnedEvent, TestVenue};
 use exchange::Limits;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::{Side, Transfer};
 use wire::market::HouseFees;
@@ -51,6 +53,9 @@ pub const WORLD: Limits = Limits {
     events_reserved: 64,
 };
 
+/// The same with room for contracts.
+pub const WITH_CONTRACTS: Limits = Limits { instruments: 14, holdings: 80, ..WORLD };
+
 /// Engine and model, side by side.
 pub struct Pair {
     pub venue: TestVenue,
@@ -59,6 +64,8 @@ pub struct Pair {
     /// Deposits less withdrawals, by the events of the engine.
     money: BTreeMap<u16, i128>,
     shares: BTreeMap<u32, i128>,
+    /// The balances that were negative after the last command, while contracts exist.
+    debtors: BTreeSet<(AccountId, CurrencyId)>,
 }
 
 impl Pair {
@@ -69,6 +76,7 @@ impl Pair {
             coverage: Coverage::default(),
             money: BTreeMap::new(),
             shares: BTreeMap::new(),
+            debtors: BTreeSet::new(),
         }
     }
 
@@ -121,11 +129,12 @@ impl Pair {
         let is_from_outside = frame.attachments().value::<HouseFees>().is_none();
         for events in &got {
             self.coverage.note(&events.body, events.copy.is_some());
+            self.coverage.note_contracts(events);
             if is_from_outside {
                 self.count_deposits(&events.body);
             }
         }
-        Ok(())
+        self.check_contracts(&got).map_err(|why| format!("{owned:?}\n{why}"))
     }
 
     fn count_deposits(&mut self, event: &OwnedEvent) {
@@ -151,6 +160,7 @@ impl Pair {
         for instrument in (0..INSTRUMENTS).map(InstrumentId) {
             self.compare_instrument(instrument)?;
         }
+        self.compare_contracts()?;
         self.compare_ledger()?;
         self.compare_accounts()
     }
@@ -201,13 +211,14 @@ impl Pair {
                 same("cash", (account, currency), &got, &self.model.cash(account, currency))?;
                 sum += got.0.0 + got.1.0;
             }
-            sum += self.opened_money(currency);
+            sum += self.opened_money(currency) + self.pooled(currency);
             same("sum of money", currency, &sum, self.money.get(&currency.0).unwrap_or(&0))?;
             same("deposits", currency, &exchange.deposited(currency).0, &sum)?;
         }
         let opened = exchange.opened_accounts().map(|(account, ..)| account);
         for account in (1..ACCOUNTS).map(AccountId).chain(opened) {
-            for instrument in (0..INSTRUMENTS).map(InstrumentId) {
+            let contracts = self.model.contracts().map(|(id, _)| id);
+            for instrument in (0..INSTRUMENTS).map(InstrumentId).chain(contracts) {
                 let held = exchange.holding(account, instrument);
                 let got = crate::naive::Position {
                     position: held.position,
@@ -220,7 +231,7 @@ impl Pair {
                 *shares.entry(instrument.0).or_default() += held.position;
             }
         }
-        for (instrument, sum) in shares {
+        for (instrument, sum) in shares.into_iter().filter(|(id, _)| *id < INSTRUMENTS) {
             same("sum of shares", instrument, &sum, self.shares.get(&instrument).unwrap_or(&0))?;
         }
         Ok(())

@@ -63,6 +63,10 @@ fn line(event: &OwnedEvent) -> String {
             format!("{} refused{again}: {:?}{leg}", b.id, b.reason)
         }
         OwnedEvent::TransferRepeated(b) => format!("{} repeated: {}", b.id, { b.amount }.0),
-        other => format!("{:?}", other.kind()),
+        OwnedEvent::ContractChanged(b) => format!("{}, pool {}", b.contract.state.name(), { b.pool }.0),
+        OwnedEvent::PositionSettled(b) => {
+            format!("account {} is paid {} for {}", { b.account }, { b.paid }.0, { b.size })
+        }
+        other => other.name().to_owned(),
     }
 }

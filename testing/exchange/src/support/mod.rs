@@ -130,15 +130,15 @@ pub fn sent_events(replica: &Replica<Exchange>) -> Vec<SentEvent> {
         assert_eq!(event.cause(), replica.position());
         let decoded = event.try_for_each_part(|event| {
             let header = event.header();
-            event.data().map(|data| {
+            OwnedEvent::of(event).map(|body| {
                 sent.push(SentEvent {
                     outbound: header.outbound,
                     session: header.session,
                     report: header.report,
-                    body: data.into(),
+                    body,
                     copy: header.copied(),
                     agent: header.agent(),
-                    more: event.extension().map(OwnedExtension::from),
+                    more: OwnedExtension::of(event),
                 });
             })
         });

@@ -1,16 +1,19 @@
 //! Events as owned values.
 
+use wire::attachment::EndOfSlice;
+use wire::contracts::{self, Contract, ContractEvent, PositionChange, PositionShrank};
 use wire::event::{self, EventMetadata};
 use wire::extension::{EndedOrder, ExecutionChange, OrderState};
 use wire::{
-    AccountName, EventData, EventExtension, MAX_FRAME_LEN, Outbound, RefusalText, ReportSeq, SessionId,
+    AccountName, Event, EventData, EventExtension, FrameError, MAX_FRAME_LEN, Outbound, RefusalText,
+    ReportSeq, SessionId,
 };
 
 macro_rules! owned_event {
-    ($($name:ident)*) => {
+    ($($name:ident)*; $($contract:ident)*) => {
         /// The body of an event as an owned value.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum OwnedEvent { $($name(event::$name),)* }
+        pub enum OwnedEvent { $($name(event::$name),)* $($contract(contracts::$contract),)* }
 
         impl From<EventData<'_>> for OwnedEvent {
             fn from(data: EventData<'_>) -> Self {
@@ -24,14 +27,34 @@ macro_rules! owned_event {
             }
         })*
 
+        $(impl From<contracts::$contract> for OwnedEvent {
+            fn from(body: contracts::$contract) -> Self {
+                Self::$contract(body)
+            }
+        })*
+
         impl OwnedEvent {
-            /// Encodes it as an event without a sender, and returns the length.
-            pub fn write(&self, to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
-                match self { $(Self::$name(body) => event::write(to, metadata, body),)* }
+            pub fn of(event: &Event<'_>) -> Result<Self, FrameError> {
+                match event.contract() {
+                    $(Some(ContractEvent::$contract(body)) => Ok(Self::$contract(*body)),)*
+                    _ => event.data().map(Self::from),
+                }
             }
 
-            pub fn kind(&self) -> wire::EventKind {
-                match self { $(Self::$name(_) => wire::EventKind::$name,)* }
+            /// Encodes it as an event without a sender, and returns the length.
+            pub fn write(&self, to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
+                match self {
+                    $(Self::$name(body) => event::write(to, metadata, body),)*
+                    $(Self::$contract(body) => contracts::write_event(to, metadata, body),)*
+                }
+            }
+
+            /// The name of its kind.
+            pub fn name(&self) -> &'static str {
+                match self {
+                    $(Self::$name(_) => stringify!($name),)*
+                    $(Self::$contract(_) => stringify!($contract),)*
+                }
             }
         }
     };
@@ -45,10 +68,11 @@ owned_event! {
     VerificationChanged PermissionChanged DropCopyChanged MassCancelledFor DayEnded AuctionUncrossed
     SessionReset SessionNamed TradingDayBegan
     AccountOpened MoneyTransferred HoldResolved LegPosted TransferRejected TransferRepeated AccountStatusChanged
-    MoneySent SentResolved LimitRaised AccountMoved
+    MoneySent SentResolved LimitRaised AccountMoved;
+    ContractChanged PositionSettled
 }
 
-/// The extension of an event as an owned value.
+/// The extension of an event as an owned value. An event about a contract has an attachment in its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OwnedExtension {
     PossibleResend,
@@ -57,6 +81,22 @@ pub enum OwnedExtension {
     Execution(ExecutionChange),
     Ended(EndedOrder),
     MovedTo(AccountName),
+    Contract(Contract),
+    Position(PositionChange),
+    PositionShrank,
+    /// Only for the slices of a settlement.
+    EndOfSlice,
+}
+
+impl OwnedExtension {
+    pub fn of(event: &Event<'_>) -> Option<Self> {
+        let attached = event.attachments();
+        (event.extension().map(Self::from))
+            .or_else(|| attached.value().map(Self::Contract))
+            .or_else(|| attached.value().map(Self::Position))
+            .or_else(|| attached.value().map(|PositionShrank(_)| Self::PositionShrank))
+            .or_else(|| event.contract().and(attached.value()).map(|EndOfSlice(_)| Self::EndOfSlice))
+    }
 }
 
 impl From<EventExtension<'_>> for OwnedExtension {

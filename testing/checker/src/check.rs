@@ -2,6 +2,7 @@
 //! records.
 
 use crate::clients::{self, ClientRecords};
+use crate::contracts::Contracts;
 use crate::engines::{DigestPositions, EngineDigest, EnginesError};
 use crate::events::{ExpectedReports, MergedJournals};
 use crate::gateways::GatewayInstances;
@@ -124,7 +125,7 @@ pub fn check(inputs: &Inputs, progress: &mut dyn FnMut(Progress<'_>)) -> Result<
 
     let mut positions = DigestPositions::of(&inputs.engines);
     let (mut gateways, mut orders) = (GatewayInstances::default(), Orders::default());
-    let mut expected = ExpectedReports::default();
+    let (mut expected, mut contracts) = (ExpectedReports::default(), Contracts::default());
     let mut events = MergedJournals::open(&inputs.loggers, &mut verdict)?;
     let mut counting = |_: Progress<'_>| {};
     if let Some(chosen) = verdict.history {
@@ -143,6 +144,7 @@ pub fn check(inputs: &Inputs, progress: &mut dyn FnMut(Progress<'_>)) -> Result<
             while let Some(event) = events.here().filter(|event| event.cause().seq <= here.seq) {
                 if expected.check(&event, Some(frame), verdict) {
                     orders.note_event(frame, &event, verdict);
+                    contracts.check(&event, verdict);
                 }
                 // The read of the history reports the progress.
                 events.advance(verdict, &mut ProgressReporter(&mut counting))?;

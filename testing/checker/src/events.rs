@@ -213,28 +213,24 @@ impl ExpectedReports {
             self.reports.remove(&session);
         }
         self.check_report_number(number, header.recipient(), header.report, verdict);
-        // The checker knows no reports of transfers.
-        let transferred = event.compact_transfers().and_then(|transfers| transfers.iter().next());
-        let data = match transferred
-            .as_ref()
-            .map_or_else(|| event.data(), |(body, _)| Ok(EventData::MoneyTransferred(body)))
-        {
+        // Only the base events have an ExecutionReport.
+        let data = match event.base_data() {
             Ok(data) => data,
             Err(error) => {
                 verdict.add(Promise::EventsSound, || format!("event {number} cannot be read: {error}"));
                 return;
             }
         };
-        if let EventData::InstrumentDefined(defined) = data {
+        if let Some(EventData::InstrumentDefined(defined)) = data {
             let terms = defined.terms;
             let decimals = Decimals { price: terms.price_decimals, qty: terms.quantity_decimals() };
             self.decimals.insert(terms.instrument, decimals);
         }
-        let fingerprint =
-            ExpectedReport::of(&data, event.extension(), |instrument| self.decimals_of(instrument))
-                // The event of a drop copy carries the number of the original.
-                .filter(|_| !void && header.copied().is_none())
-                .map_or(NO_REPORT, |expected| expected.report().fingerprint(&mut self.scratch));
+        let fingerprint = data
+            .and_then(|data| ExpectedReport::of(&data, event.extension(), |id| self.decimals_of(id)))
+            // The event of a drop copy carries the number of the original.
+            .filter(|_| !void && header.copied().is_none())
+            .map_or(NO_REPORT, |expected| expected.report().fingerprint(&mut self.scratch));
         let first = *self.first.get_or_insert(number);
         let Some(at) = number.checked_sub(first).and_then(|at| usize::try_from(at).ok()) else { return };
         // The gap was reported already. Numbers that jump too far are not stored.

@@ -8,7 +8,7 @@
 //! - [`segments`]: reads a journal, written from its format's documentation alone
 //! - [`log`]: checks each log by itself: numbers, chain, time, epochs
 //! - [`history`]: which log is the history, and where others differ from it
-//! - `gateways`, `orders`, `events`: the contents of the history and of the event journals
+//! - `gateways`, `orders`, `contracts`, `events`: the contents of the history and of the event journals
 //! - `clients`, `reports`: compares the clients' records with them
 //! - [`engines`]: compares the engines' digests
 //!
@@ -23,6 +23,7 @@ mod bits;
 pub mod check;
 mod clients;
 pub mod command;
+mod contracts;
 pub mod engines;
 mod events;
 mod gateways;

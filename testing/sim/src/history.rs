@@ -290,6 +290,12 @@ impl<W: Workload> HistoryChecker<W> {
         Ok(())
     }
 
+    /// The state after the committed history.
+    #[must_use]
+    pub fn machine(&self) -> &W::Machine {
+        self.reference.machine()
+    }
+
     /// The reasons of all operators' commands in the history, in order, without the supervisors' audit notes.
     #[must_use]
     pub fn operator_commands(&self) -> Vec<ReasonText> {

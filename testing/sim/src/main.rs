@@ -6,7 +6,8 @@
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
 use sim::trace::{
-    Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_OVERLOADS, OF_RECOVERIES,
+    Counts, INTERESTING, OF_CONTRACTS, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_OVERLOADS,
+    OF_RECOVERIES,
 };
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
@@ -56,6 +57,9 @@ struct Arguments {
     /// A greedy member sends more than the log can take. A polite member and the operator must still be served.
     #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals", "makers", "recovery"])]
     overload: bool,
+    /// The operator lists, ends and settles contracts, which clients trade in FIX and in the binary protocol.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals", "makers", "recovery", "overload"])]
+    contracts: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -89,6 +93,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         _ if arguments.recovery => Plan::with_recovery(seed),
         _ if arguments.removals => Plan::with_removals(seed),
         _ if arguments.overload => Plan::with_greedy_member(seed),
+        _ if arguments.contracts => Plan::with_contracts(seed),
         _ => Plan::of(seed),
     };
     run_plan(plan, arguments.trace)
@@ -195,6 +200,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --removals"
     } else if arguments.overload {
         " --overload"
+    } else if arguments.contracts {
+        " --contracts"
     } else {
         ""
     };
@@ -234,6 +241,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         _ if arguments.floods => OF_FLOODS,
         _ if arguments.overload => OF_OVERLOADS,
         _ if arguments.recovery => OF_RECOVERIES,
+        _ if arguments.contracts => OF_CONTRACTS,
         (_, true) => OF_MAKERS,
         _ => INTERESTING,
     };

@@ -45,6 +45,7 @@ impl<W: Workload> Simulation<W> {
         self.schedule(self.now.saturating_add(INTERVAL), SimEvent::Operator);
         self.quarantine_poison();
         self.give_next_instruction();
+        W::operate(self);
         // Loggers that are only away may come back with what they hold. To go on without them would make two
         // histories. In a plan with a recovery, the missing one cannot be part of a majority elsewhere.
         let is_final = |short: &QuorumLoss| match self.plan.recovery {

@@ -84,6 +84,8 @@ pub struct Plan {
     pub has_floods: bool,
     /// The first client sends more than the log can take, and the second has one request at a time.
     pub has_greedy_member: bool,
+    /// The operator lists, ends and settles contracts, and the clients trade them.
+    pub has_contracts: bool,
     /// The operator's instructions about nodes remove two loggers and return them, again and again.
     pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
@@ -275,6 +277,7 @@ impl Plan {
             has_makers: false,
             has_floods: false,
             has_greedy_member: false,
+            has_contracts: false,
             removes_loggers: false,
             random: random.fork(),
             snapshot_random,

@@ -141,6 +141,16 @@ pub const OF_FLOODS: &[(&str, &str)] = &[
     ("maker had an order cancelled between two rejections", ""),
 ];
 
+/// Events that must happen in a campaign with contracts.
+pub const OF_CONTRACTS: &[(&str, &str)] = &[
+    ("contract expired", ""),
+    ("contract ended by the operator", ""),
+    ("reduce-only order filled", ""),
+    ("reduce-only order cancelled", ""),
+    ("settlement sliced", ""),
+    ("client learnt of a settlement", ""),
+];
+
 /// Events that must happen in a campaign with a greedy member.
 pub const OF_OVERLOADS: &[(&str, &str)] =
     &[("greedy member's request rejected", ""), ("polite member's request answered", "")];
@@ -229,6 +239,7 @@ pub fn count(what: &'static str) {
             .chain(OF_MAKERS)
             .chain(OF_FLOODS)
             .chain(OF_OVERLOADS)
+            .chain(OF_CONTRACTS)
             .chain(ON_REQUEST)
             .any(|(name, _)| *name == what),
         "{what} is not in the list"

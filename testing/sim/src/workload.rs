@@ -53,6 +53,9 @@ pub trait Workload: Sized {
         Ok(())
     }
 
+    /// Gives the application's own instructions, each time that the operator looks at the cluster.
+    fn operate(_simulation: &mut Simulation<Self>) {}
+
     /// Executes a committed frame for the checks.
     fn execute(replica: &mut Replica<Self::Machine>, frame: &Frame<'_>) -> Result<(), Divergence> {
         replica.apply(frame)

@@ -124,6 +124,7 @@ struct Client {
     /// `poison_below`.
     poison: u32,
     poison_below: u32,
+    trades_contracts: bool,
     requests: u32,
     pending: BTreeMap<String, PendingRequest>,
     outcomes: BTreeMap<String, RequestOutcome>,
@@ -145,6 +146,7 @@ pub struct Clients {
     /// They come last.
     makers: Vec<Maker>,
     next_connection: Connection,
+    has_contracts: bool,
 }
 
 impl Clients {
@@ -175,6 +177,7 @@ impl Clients {
                 requests_left: plan.requests,
                 poison: if n == 0 { plan.poison } else { 0 },
                 poison_below: plan.requests / 3 * 2,
+                trades_contracts: plan.has_contracts,
                 requests: 0,
                 pending: BTreeMap::new(),
                 outcomes: BTreeMap::new(),
@@ -197,6 +200,7 @@ impl Clients {
             binary: has_binary.then(|| BinaryClient::new(plan, random.fork())),
             makers: makers.map(|number| Maker::new(number, plan, random.fork())).collect(),
             next_connection: 0,
+            has_contracts: plan.has_contracts,
         }
     }
 
@@ -229,6 +233,11 @@ impl Clients {
     pub(crate) fn take_ledger_answers(&mut self, client: usize) -> Vec<LedgerAnswer> {
         std::mem::take(&mut self.clients[client].ledger_answers)
     }
+}
+
+/// The accounts that a client has besides its first, in a plan with contracts.
+pub(crate) fn further_accounts(client: u32) -> [u32; 3] {
+    [10, 11, 12].map(|first| first + 3 * client)
 }
 
 /// Clients have the true time.
@@ -435,6 +444,10 @@ impl Client {
                     self.ledger_answers.push(answer);
                 }
             }
+            ClientMessage::Settlement { event, paid, possible_resend } => {
+                checker.check_settlement(self.session, event, paid)?;
+                self.receive(event, possible_resend, checker)?;
+            }
             ClientMessage::Unanswered(order) => {
                 self.status_requests.retain(|_, queried| *queried != order);
                 if let Some(request) = self.pending.get_mut(&order) {
@@ -511,11 +524,15 @@ impl Client {
     /// says so.
     fn check_duplicate(&mut self, report: &ClientReport, checker: &HistoryChecker) -> Verdict {
         let Ok(number) = report.exec_id.parse() else { return Ok(()) };
+        self.receive(number, report.possible_resend, checker)
+    }
+
+    fn receive(&mut self, number: u64, possible_resend: bool, checker: &HistoryChecker) -> Verdict {
         // A diverged engine gives its numbers to other events.
         if self.received_events.insert(number) || checker.is_excused(number) {
             return Ok(());
         }
-        if report.possible_resend {
+        if possible_resend {
             trace::count("client told again what it may have heard");
             return Ok(());
         }

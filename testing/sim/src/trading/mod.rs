@@ -1,6 +1,7 @@
 //! The exchange as a workload.
 
 pub mod clients;
+mod contracts;
 mod ledger;
 mod plans;
 mod reports;

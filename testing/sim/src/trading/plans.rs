@@ -1,6 +1,6 @@
 //! The plans of the exchange, and its market.
 
-use super::clients::{binary, makers, overload};
+use super::clients::{binary, further_accounts, makers, overload};
 use crate::faults::{InjectedFault, PlannedFault};
 use crate::plan::{Plan, Subject, configuration_text};
 use crate::random::Random;
@@ -62,6 +62,32 @@ close = "08:01:00"
         Self::with_text(EXCHANGE, seed, |text| {
             text.replace("uncommitted = 48", "uncommitted = 56") + &session
         })
+    }
+
+    /// The plan of a seed with contracts and a binary client. The others have several accounts each, and slices are short, so
+    /// that a settlement takes several.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_contracts(seed: u64) -> Self {
+        let plan = Self::with_text(EXCHANGE, seed, |mut text| {
+            for client in 1..=text.matches("comp_id = \"CLIENT").count() as u32 {
+                for account in further_accounts(client) {
+                    let money = r#"[{ currency = "USD", amount = "100" }]"#;
+                    let _ = writeln!(
+                        text,
+                        "[[account]]\nid = {account}\nparticipant = {client}\nmoney = {money}"
+                    );
+                }
+            }
+            // The configuration's commands must fit into the frames that can be uncommitted.
+            text.replace("uncommitted = 48", "uncommitted = 96")
+                .replace("accounts = 16", "accounts = 32")
+                .replace("resting_orders = 4096", "resting_orders = 1024")
+                + &member_text(binary::NUMBER, binary::COMP_ID)
+        });
+        Self { has_contracts: true, ..plan }
     }
 
     /// A short plan with market makers in both protocols, who exceed their rates and change between two or three gateways. Logs are

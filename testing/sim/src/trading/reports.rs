@@ -4,6 +4,7 @@ use crate::history::{Verdict, broken};
 use crate::trace;
 use crate::trading::HistoryChecker;
 use std::collections::{BTreeMap, BTreeSet};
+use wire::contracts::ContractEvent;
 use wire::event::{CancelReason, DoneReported, EventData, RejectReason, StatusRejected};
 use wire::{AttachmentKind, ClOrdId, Command, Event, EventExtension, Frame, SessionId};
 
@@ -125,22 +126,23 @@ impl HistoryChecker {
         })
     }
 
-    /// The events that an ExecutionReport must tell a session's client. None once an engine has diverged:
+    /// The events that an ExecutionReport or a settlement must tell a session's client. None once an engine has diverged:
     /// what it published first counts as reported.
     pub fn reports_of(&self, session: SessionId) -> impl Iterator<Item = u64> {
         let events = self.all_events().iter().filter(|_| !self.has_diverged());
         events.filter_map(move |bytes| {
             let event = Event::read(bytes).ok()?;
-            let is_report = matches!(
-                event.data().ok()?.normalized()?,
-                EventData::Accepted(_)
-                    | EventData::Rejected(_)
-                    | EventData::Filled(_)
-                    | EventData::Cancelled(_)
-                    | EventData::Replaced(_)
-                    | EventData::Triggered(_)
-                    | EventData::Restated(_)
-            );
+            let is_report = matches!(event.contract(), Some(ContractEvent::PositionSettled(_)))
+                || matches!(
+                    event.data().ok()?.normalized()?,
+                    EventData::Accepted(_)
+                        | EventData::Rejected(_)
+                        | EventData::Filled(_)
+                        | EventData::Cancelled(_)
+                        | EventData::Replaced(_)
+                        | EventData::Triggered(_)
+                        | EventData::Restated(_)
+                );
             // The answer to its mass quote stands for such an event.
             let is_report = is_report && event.attachments().get(AttachmentKind::Requoted).is_none();
             (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)

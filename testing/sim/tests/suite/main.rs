@@ -5,6 +5,7 @@
 mod binary_clients;
 mod catch_up;
 mod clusters;
+mod contracts;
 #[allow(dead_code, reason = "these tests need a part of it")]
 #[path = "../../../../exchange/identifiers/tests/suite/disk/mod.rs"]
 mod disk;

@@ -7,10 +7,11 @@ use crate::history::{Verdict, broken};
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace;
+use crate::trading::contracts::CONTRACTS;
 use crate::trading::{ClientReport, HistoryChecker};
 use client::{
-    Answer, CancelOrder, Config, Error, ExecutionKind, ExecutionReport, MassQuote, NewOrder, Operation,
-    OperationResult, OrderTerms, Outcome, Output, Quote, Report, Session,
+    Answer, AttributeValue, AttributedOrder, CancelOrder, Config, Error, ExecutionKind, ExecutionReport,
+    MassQuote, NewOrder, Operation, OperationResult, OrderTerms, Outcome, Output, Quote, Report, Session,
 };
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,7 +59,7 @@ pub(super) struct BinaryClient {
     /// Ids whose answer says that nothing was done.
     not_done: Vec<String>,
     /// Each with its `on_behalf_of`.
-    resting: Vec<(OrderId, Side, SessionId)>,
+    resting: Vec<(OrderId, InstrumentId, Side, SessionId)>,
     acts_for_key: bool,
     is_maker: bool,
     received_events: BTreeSet<u64>,
@@ -173,7 +174,7 @@ impl BinaryClient {
                 self.next_request_at.0.max(now.0.saturating_sub(4 * self.think_time.0))
                     + self.random.tailed(self.think_time).0,
             );
-            self.make_request(now);
+            self.make_request(now, checker);
             // Connections break without any fault too, while requests are in flight.
             hangs_up |= self.random.per_mille(if self.is_maker { 80 } else { 20 });
         }
@@ -194,7 +195,7 @@ impl BinaryClient {
         Ok(())
     }
 
-    fn make_request(&mut self, now: Nanos) {
+    fn make_request(&mut self, now: Nanos, checker: &HistoryChecker) {
         (self.requests, self.requests_left) = (self.requests + 1, self.requests_left - 1);
         let id = format!("b-{}", self.requests);
         let kind = self.random.below(10);
@@ -212,11 +213,11 @@ impl BinaryClient {
             return self.session.ledger(now, ids.iter().map(transfer).collect(), ids);
         }
         let request = if kind < 6 && !self.resting.is_empty() {
-            let (order_id, side, on_behalf_of) =
+            let (order_id, instrument, side, on_behalf_of) =
                 self.resting.swap_remove(self.random.index(self.resting.len()));
             CancelOrder {
                 on_behalf_of,
-                instrument: ABC,
+                instrument,
                 side,
                 order_id,
                 request_id: id.as_str().into(),
@@ -234,6 +235,17 @@ impl BinaryClient {
                 entry_id: "e".into(),
             };
             MassQuote::new(id.as_str(), vec![quote]).into()
+        } else if let Some((contract, _)) =
+            checker.contract(CONTRACTS[self.requests as usize % CONTRACTS.len()].0).filter(|_| kind < 9)
+        {
+            let (side, price) = (*self.random.pick(Side::ALL), Price(self.random.between(57, 63) as i64));
+            let terms = OrderTerms::limit(contract, side, price, Qty(self.random.between(1, 10)));
+            let reduce_only = (kind == 8).then(|| AttributeValue::new(client::attributes::REDUCE_ONLY, 1));
+            AttributedOrder {
+                on_behalf_of,
+                ..AttributedOrder::new(id.as_str(), terms, Vec::from_iter(reduce_only))
+            }
+            .into()
         } else {
             let (side, ticks) = (*self.random.pick(Side::ALL), self.random.below(40) as i64);
             let terms =
@@ -279,6 +291,14 @@ impl BinaryClient {
                 Err(broken("answered", format_args!("{ids:?} has {} results", results.len())))
             }
             Output::Report(Report::Execution(report)) => self.check_execution(&report, checker),
+            Output::Report(Report::Settlement(settled)) => {
+                self.receive(settled.event.0)?;
+                if self.has_gap {
+                    Ok(())
+                } else {
+                    checker.check_settlement(SESSION, settled.event.0, settled.paid.0)
+                }
+            }
             Output::Report(Report::Rejected(rejected)) => self.receive(rejected.event.0),
             Output::Report(Report::Gap) if self.is_maker && !self.has_gap => {
                 Err(broken("answered", format_args!("{COMP_ID} lacks reports, and no history was lost")))
@@ -325,7 +345,12 @@ impl BinaryClient {
             _ => 'D',
         };
         if report.kind == ExecutionKind::Accepted {
-            self.resting.push((report.order_id, report.terms.side, report.on_behalf_of));
+            self.resting.push((
+                report.order_id,
+                report.terms.instrument,
+                report.terms.side,
+                report.on_behalf_of,
+            ));
             if report.on_behalf_of.is_key() {
                 trace::count("binary client had an order of an API key accepted");
             }

@@ -20,6 +20,12 @@ pub(super) enum ClientMessage {
     Unanswered(String),
     /// The outcome of a request to the ledger.
     Ledger(LedgerAnswer),
+    /// The payment for a position in a contract, in the currency's smallest unit.
+    Settlement {
+        event: u64,
+        paid: i128,
+        possible_resend: bool,
+    },
     Other(String),
 }
 
@@ -73,6 +79,16 @@ impl ClientMessage {
                 result: text(tags::LEDGER_RESULT).chars().next().unwrap_or('?'),
                 reason: number(tags::LEDGER_REJ_REASON),
             }),
+            b"AP" => {
+                // The first amount is the payment, and the currency has four decimals.
+                let amount = text(tags::POS_AMT);
+                let (whole, fraction) = amount.split_once('.').unwrap_or((&amount, ""));
+                Self::Settlement {
+                    event: number(tags::POS_MAINT_RPT_ID),
+                    paid: format!("{whole}{fraction:0<4}").parse().unwrap_or(-1),
+                    possible_resend: message.flag(tags::POSS_RESEND),
+                }
+            }
             b"j" if text(tags::REF_MSG_TYPE) == "H" => Self::Unanswered(text(tags::BUSINESS_REJECT_REF_ID)),
             b"j" => Self::Refused(text(tags::BUSINESS_REJECT_REF_ID)),
             _ => Self::Other(message.bytes().escape_ascii().to_string()),

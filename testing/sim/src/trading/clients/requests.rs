@@ -1,6 +1,7 @@
 //! The requests that clients make.
 
-use super::{Client, POISON, PendingRequest, Resting, local_time};
+use super::{Client, POISON, PendingRequest, Resting, further_accounts, local_time};
+use crate::trading::contracts::CONTRACTS;
 use wire::Nanos;
 
 impl Client {
@@ -32,6 +33,7 @@ impl Client {
                 ("G", fields)
             }
             35..37 if known => ("q", vec![field(530, &7)]),
+            50.. if self.trades_contracts => ("D", self.contract_order(&name)),
             _ => {
                 let symbol = *self.random.pick(&["ABC", "ABC", "LOT"]);
                 let side = self.random.between(1, 2) as u8; // 1 or 2
@@ -58,6 +60,27 @@ impl Client {
             PendingRequest { msg_type, fields, times: 0, seq: 0, after_event: 0, at: now, again: None };
         self.pending.insert(name.clone(), request);
         name
+    }
+
+    /// The fields of an order in a contract, which may not be listed yet, or have ended. A third are reduce-only.
+    fn contract_order(&mut self, name: &str) -> Vec<(u32, String)> {
+        let (symbol, side, kind) =
+            (self.random.pick(&CONTRACTS).0, self.random.between(1, 2) as u8, self.random.below(12));
+        let qty = self.random.between(1, if kind < 4 { 4 } else { 20 });
+        let account = *self.random.pick(&further_accounts(self.session.0));
+        self.resting.push(Resting { name: name.to_owned(), symbol, side, qty });
+        let mut fields = vec![
+            (1, account.to_string()),
+            (55, symbol.to_owned()),
+            (54, side.to_string()),
+            (38, qty.to_string()),
+        ];
+        match kind {
+            0 | 4 => fields.push((40, "1".to_owned())),
+            _ => fields.extend([(40, "2".to_owned()), (44, self.price(symbol))]),
+        }
+        fields.extend((kind < 4).then(|| (5058, "Y".to_owned())));
+        fields
     }
 
     /// Chooses order type, time in force and further instructions. Most orders are plain limit orders.
@@ -119,7 +142,8 @@ impl Client {
     fn price(&mut self, symbol: &str) -> String {
         match symbol {
             "ABC" => format!("{}.{:02}", self.random.between(99, 100), self.random.below(20) * 5),
-            _ => self.random.between(45, 55).to_string(),
+            "LOT" => self.random.between(45, 55).to_string(),
+            _ => format!("0.{}", self.random.between(57, 63)),
         }
     }
 }

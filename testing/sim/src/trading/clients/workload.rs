@@ -1,7 +1,7 @@
 //! The exchange and its clients, as the simulator drives them.
 
 use super::*;
-use crate::trading::{Simulation, reports::Record};
+use crate::trading::{Simulation, contracts, reports::Record};
 use cluster::AdminCommand;
 use cluster::planted::is_poison;
 use engine::app::{Agenda, Replica};
@@ -53,6 +53,12 @@ impl Workload for Clients {
         if binary::acts_for_key(&simulation.plan) { simulation.create_api_key() } else { Ok(()) }
     }
 
+    fn operate(simulation: &mut Simulation) {
+        if simulation.plan.has_contracts {
+            simulation.operate_contracts();
+        }
+    }
+
     /// Executes a frame. A command that makes engines panic is left out, as it is once the operator has
     /// quarantined it.
     fn execute(replica: &mut Replica<Exchange>, frame: &Frame<'_>) -> Result<(), Divergence> {
@@ -73,8 +79,9 @@ impl Workload for Clients {
 
     fn record_event(record: &mut Record, event: &Event<'_>) -> Verdict {
         let attached = event.attachments();
+        contracts::count(event);
         match event.data() {
-            _ if attached.value::<wire::attachment::EndOfSlice>().is_some() => {
+            Ok(_) if attached.value::<wire::attachment::EndOfSlice>().is_some() => {
                 crate::trace::count("mass cancel sliced");
             }
             Ok(wire::EventData::Replaced(body)) if body.is_trigger() => {
@@ -138,6 +145,7 @@ impl Workload for Clients {
             .next()
             .or_else(|| self.binary.as_ref()?.missing_report(checker))
             .or_else(|| self.makers.iter().find_map(|maker| maker.missing_report(checker)))
+            .or_else(|| self.has_contracts.then(|| checker.unsettled_contract())?)
     }
 
     fn describe_pending(&self) -> String {
@@ -260,6 +268,9 @@ impl Workload for Clients {
                     return Err(broken("outcome", text));
                 }
             }
+        }
+        if self.has_contracts {
+            checker.machine().audit().map_err(|violation| broken("audit", format_args!("{violation}")))?;
         }
         self.makers.iter().try_for_each(|maker| maker.check_outcomes(checker))?;
         self.binary.iter().try_for_each(|client| client.check_outcomes(checker))

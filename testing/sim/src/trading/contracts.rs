@@ -1,0 +1,136 @@
+//! The operator of a plan with contracts, who lists, ends and settles them.
+//!
+//! It chooses each instruction from the committed history, and gives it anew at every look until the history shows its
+//! effect. So most instructions are executed several times, as the retries of an impatient operator are.
+
+use super::{HistoryChecker, Simulation};
+use crate::clock::START;
+use crate::history::{Verdict, broken};
+use crate::operator::operator;
+use crate::trace;
+use cluster::{AdminCommand, OperatorRequest};
+use wire::attachment::EndOfSlice;
+use wire::contracts::{ContractEvent, ContractState, PositionChange, PositionShrank, ReduceOnly};
+use wire::extra::{EndContract, ListContract, SettleContract};
+use wire::market::Fees;
+use wire::operators::OperatorAction;
+use wire::{
+    AttachmentBuffer, AttachmentKind, CurrencyId, Event, InstrumentId, Nanos, Price, Qty, ReasonText,
+    SessionId, Symbol,
+};
+use zerocopy::IntoBytes;
+
+/// The contracts' symbols and final prices. All have a cap of 1.00.
+pub(crate) const CONTRACTS: [(&str, Price); 3] = [("YES", Price(100)), ("NO", Price(0)), ("VOID", Price(37))];
+/// This one is left to expire. The operator ends it only if it is overdue, because the log's time can stand still.
+const EXPIRING: usize = 1;
+const OVERDUE: Nanos = Nanos::from_millis(300);
+
+impl HistoryChecker {
+    /// The id and state of a contract in the committed history. Its description is its symbol.
+    pub(crate) fn contract(&self, symbol: &str) -> Option<(InstrumentId, ContractState)> {
+        let view = self.machine().contracts().find(|view| view.description == symbol)?;
+        Some((view.id, view.contract.state))
+    }
+
+    /// A contract that is not settled yet, as text.
+    pub(super) fn unsettled_contract(&self) -> Option<String> {
+        CONTRACTS.iter().find_map(|(symbol, _)| {
+            let state = self.contract(symbol).map(|(_, state)| state);
+            (state != Some(ContractState::Settled)).then(|| format!("the contract {symbol} is {state:?}"))
+        })
+    }
+
+    /// Checks a payment that a client has learnt of.
+    pub(crate) fn check_settlement(&self, session: SessionId, number: u64, paid: i128) -> Verdict {
+        let bytes =
+            usize::try_from(number).ok().and_then(|number| self.all_events().get(number.checked_sub(1)?));
+        let event = bytes.and_then(|bytes| Event::read(bytes).ok());
+        let is_in_history = event.is_some_and(|event| {
+            event.header().recipient() == session
+                && matches!(event.contract(), Some(ContractEvent::PositionSettled(body)) if { body.paid }.0 == paid)
+        });
+        if is_in_history || self.is_excused(number) {
+            trace::count("client learnt of a settlement");
+            return Ok(());
+        }
+        Err(broken("report", format_args!("session {session} was paid {paid}, the history has {event:?}")))
+    }
+}
+
+/// Counts what a committed event shows of contracts.
+pub(super) fn count(event: &Event<'_>) {
+    let attached = event.attachments();
+    match event.contract() {
+        Some(_) if attached.value::<EndOfSlice>().is_some() => trace::count("settlement sliced"),
+        Some(ContractEvent::ContractChanged(body)) if body.contract.state == ContractState::Ended => {
+            trace::count(if body.act.by == operator() {
+                "contract ended by the operator"
+            } else {
+                "contract expired"
+            });
+        }
+        _ if attached.value::<PositionChange>().is_some() && ReduceOnly::is_in(attached) => {
+            trace::count("reduce-only order filled");
+        }
+        _ if attached.value::<PositionShrank>().is_some() => trace::count("reduce-only order cancelled"),
+        _ => {}
+    }
+}
+
+impl Simulation {
+    /// Gives the next instruction for each contract.
+    pub(super) fn operate_contracts(&mut self) {
+        for nth in 0..CONTRACTS.len() {
+            if let Some(command) = self.next_step_of(nth) {
+                // The time makes the id unique, and chooses another host now and then, because some are cut off.
+                let id = self.now.0 + nth as u64;
+                let at = (id / Nanos::MILLI.0 * 7 / 40) as usize % self.hosts.len();
+                self.send_instruction(at, id, OperatorRequest::Command(command));
+            }
+        }
+    }
+
+    fn next_step_of(&self, nth: usize) -> Option<AdminCommand> {
+        let (symbol, price) = CONTRACTS[nth];
+        let act = OperatorAction { by: operator(), why: ReasonText::new(b"a contract").expect("short") };
+        // The first two end while faults still strike.
+        let due = Nanos(self.plan.fault_period.0 / 4 * (nth as u64 + 2));
+        let ends = if nth == EXPIRING { due.saturating_add(OVERDUE) } else { due };
+        match self.checker.contract(symbol) {
+            None => {
+                let expiry = if nth == EXPIRING && self.now < due {
+                    START.saturating_add(due)
+                } else {
+                    Nanos(u64::MAX)
+                };
+                Some(listing(symbol, expiry, act))
+            }
+            Some((instrument, ContractState::Trading)) if self.now >= ends => {
+                Some(AdminCommand::of_extra(&EndContract { instrument, at: Nanos(0), act }))
+            }
+            Some((instrument, ContractState::Ended | ContractState::Settling)) => {
+                Some(AdminCommand::of_extra(&SettleContract { instrument, price, act }))
+            }
+            Some(_) => None,
+        }
+    }
+}
+
+fn listing(symbol: &str, expiry: Nanos, act: OperatorAction) -> AdminCommand {
+    let mut attached = AttachmentBuffer::default();
+    attached.add_bytes(AttachmentKind::Description, symbol.as_bytes());
+    attached.add_bytes(AttachmentKind::FeeSchedule, Fees { maker: -300, taker: 700 }.as_bytes());
+    let listing = ListContract {
+        symbol: Symbol::new(symbol.as_bytes()).expect("short"),
+        currency: CurrencyId(1),
+        price_decimals: 2,
+        quantity_decimals: 0,
+        tick: Price(1),
+        lot: Qty(1),
+        cap: Price(100),
+        expiry,
+        act,
+    };
+    AdminCommand::of_extra(&listing).with(attached.get())
+}

@@ -49,6 +49,8 @@ fn admitted_scopes(method: &str, path: &str) -> &'static [&'static str] {
     match path.split('/').nth(2).unwrap() {
         "marketdata" | "time" => &[],
         _ if method == "GET" => &["read"],
+        // It needs two scopes, so no key with a single one is admitted.
+        _ if path == "/v1/wallet/import_check" => &["read and transfer"],
         "order" | "participant" => &["trade"],
         "keys" => &["keys"],
         "funding" if path != "/v1/funding/deposits" => &["withdraw"],

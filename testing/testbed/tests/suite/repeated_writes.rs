@@ -9,10 +9,11 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 /// The routes without a case here, by their prefix, with the reason.
-const WITHOUT_CASE: [(&str, &str); 5] = [
+const WITHOUT_CASE: [(&str, &str); 6] = [
     ("/v1/funding/", "the payment service answers them, and its tests repeat them with their ids"),
     ("/v1/keys", "a token is shown only once, so a repetition makes another key; a revocation is final"),
     ("/v1/order/cancelAllAfter", "its purpose is to be repeated"),
+    ("/v1/wallet/import_check", "it only reads"),
     ("/v1/wallet/links/", "they need a second cluster: see `wallet_links`"),
     ("/v1/wallet/sent/", "they need a second cluster: see `wallet_links`"),
 ];

@@ -20,7 +20,7 @@ pub(super) const PAYMENT: &str =
 /// Endpoints that need the payment service, or another cluster.
 const LEFT_OUT: [&str; 3] = ["/v1/funding", "/v1/wallet/links/", "/v1/wallet/sent"];
 
-const READS: [&str; 30] = [
+const READS: [&str; 32] = [
     "account",
     "execution?limit=1000",
     "execution?format=csv",
@@ -29,6 +29,7 @@ const READS: [&str; 30] = [
     "movement?format=csv",
     "marketdata/candles?symbol=XBT-USD&resolution=1s",
     "marketdata/instruments",
+    "marketdata/instruments?search=nothing",
     "marketdata/orderBook/L2?symbol=XBT-USD&depth=500",
     "marketdata/ticker",
     "marketdata/trades?symbol=XBT-USD&limit=1000",
@@ -40,6 +41,7 @@ const READS: [&str; 30] = [
     "order?status=closed&format=csv",
     "participant/execution?limit=1000",
     "participant/order?limit=1000",
+    "position?limit=1000",
     "wallet/accounts?prefix=nobody",
     "wallet/accounts?limit=1000",
     "wallet/accounts/$me",
@@ -53,13 +55,14 @@ const READS: [&str; 30] = [
     "wallet/transfers/hold-0",
 ];
 
-const CHANNELS: [(&str, &str); 9] = [
+const CHANNELS: [(&str, &str); 10] = [
     ("book", r#","symbol":"XBT-USD""#),
     ("ticker", r#","symbol":"XBT-USD""#),
     ("trades", r#","symbol":"XBT-USD""#),
     ("candles", r#","symbol":"XBT-USD","resolution":"1s""#),
     ("phases", ""),
     ("orders", r#","token":"$token""#),
+    ("positions", r#","token":"$token""#),
     ("postings", r#","token":"$token""#),
     ("cluster", ""),
     ("happenings", ""),
@@ -156,6 +159,7 @@ fn writes() -> Vec<(&'static str, Vec<Step>)> {
             vec![pay("wallet/balance_transfer"), step("POST", "wallet/transfers/t$n/reverse", "")],
         ),
         ("transfers with legs", vec![step("POST", "wallet/transfers", legs)]),
+        ("check an import", vec![step("POST", "wallet/import_check", r#""transaction_ids":["t$n"]"#)]),
         ("withdraw unused ids", vec![step("DELETE", "wallet/transfers/t$n", "")]),
         ("hold and post", vec![pay("wallet/holds"), step("POST", "wallet/holds/t$n/post", "")]),
         ("hold and void", vec![pay("wallet/holds"), step("POST", "wallet/holds/t$n/void", "")]),

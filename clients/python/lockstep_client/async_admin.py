@@ -31,7 +31,7 @@ class ListContract(TypedDict):
 
     cap: str  #: The highest final price, such as "1".
     currency: str  #: The asset in which it is paid.
-    description: str  #: What it pays for: one line of up to 1,000 bytes. It never changes.
+    description: str  #: What it pays for, in one line. It never changes.
     expiryTime: Time  #: When trading stops.
     feeTiers: NotRequired[list[FeeTier] | None]  #: The fee rates by tier, charged on the lesser of the price and the cap less the price. Default: no fees.
     lot: NotRequired[str | None]  #: The lot size. It sets the decimal places of quantities, unless `quantityDecimals` is higher. Default: "1".

@@ -29,7 +29,7 @@ export interface ListContract {
   cap: string;
   /** The asset in which it is paid. */
   currency: string;
-  /** What it pays for: one line of up to 1,000 bytes. It never changes. */
+  /** What it pays for, in one line. It never changes. */
   description: string;
   /** When trading stops. */
   expiryTime: Time;

@@ -21,6 +21,7 @@ mod outages;
 mod pauses;
 mod payers;
 mod payments;
+pub mod positions;
 mod rate;
 mod resting;
 mod sessions;

@@ -1,5 +1,7 @@
-//! `lockstep bench pauses`: how long another member waits while one command closes, ends the day of, or cancels a large book.
+//! `lockstep bench pauses`: how long another member waits while one command closes, ends the day of, or cancels a large book,
+//! or while a contract with many positions settles.
 
+use super::positions::Holders;
 use super::{median, resting, temporary_directory};
 use crate::clients::fix_client::{EXCHANGE, FixClient, connect};
 use anyhow::{Context, bail, ensure};
@@ -23,9 +25,11 @@ const COMMANDS: [(&str, bool); 4] = [
 ];
 const IN_FLIGHT: u64 = 2_000;
 const PROBE_INTERVAL: Duration = Duration::from_millis(2);
-/// How long the other member continues to send status requests after a command is confirmed.
+/// How long the other member continues to send requests after a command is confirmed.
 const AFTERMATH: Nanos = Nanos::SECOND;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(100);
+/// How long the nodes may take to catch up before a measurement.
+const CATCH_UP_TIMEOUT: Nanos = Nanos(100 * Nanos::SECOND.0);
 
 /// The options of the benchmark.
 #[derive(Clone, Debug, clap::Args)]
@@ -33,6 +37,9 @@ pub struct PausesArgs {
     /// Orders that rest in the book. Their owner stays connected, and reads every report.
     #[arg(long, default_value_t = 1_000_000)]
     resting: u64,
+    /// Measure only the settlement of a contract with this even number of positions, while the other member places orders.
+    #[arg(long, default_value_t = 0, conflicts_with = "resting")]
+    positions: usize,
     /// Runs, each with a new cluster; the result is the median.
     #[arg(long, default_value_t = 3)]
     runs: usize,
@@ -92,12 +99,21 @@ impl Member {
         Ok(())
     }
 
-    /// Asks for the state of an order again and again until `is_done`, and returns the longest wait.
-    fn longest_wait(&mut self, is_done: impl Fn() -> bool) -> anyhow::Result<Nanos> {
+    fn ask_for_status(&mut self, _number: u64) -> anyhow::Result<()> {
+        self.send(msg_type::ORDER_STATUS_REQUEST, 0, |_| {})
+    }
+
+    /// Sends one request after another until `is_done`, and returns the longest wait. `probe` sends a request that has
+    /// exactly one response, and gets a new number each time.
+    fn longest_wait(
+        &mut self,
+        probe: fn(&mut Self, u64) -> anyhow::Result<()>,
+        is_done: impl Fn() -> bool,
+    ) -> anyhow::Result<Nanos> {
         let (mut longest, mut busy_at) = (Nanos(0), self.clock.now());
         while self.clock.now().since(busy_at) < AFTERMATH {
             let (began, received) = (self.clock.now(), self.client.received());
-            self.send(msg_type::ORDER_STATUS_REQUEST, 0, |_| {})?;
+            probe(self, received)?;
             self.receive(received + 1)?;
             longest = longest.max(self.clock.now().since(began));
             std::thread::park_timeout(PROBE_INTERVAL);
@@ -119,18 +135,60 @@ fn takeovers(configuration: &Configuration) -> anyhow::Result<usize> {
     Ok(epochs + promotions)
 }
 
+/// Starts a cluster without snapshots, whose sessions are `CLIENT1` and `CLIENT2`. `limits` is its section `[engine]`.
+fn start(
+    shape: Shape,
+    limits: &str,
+    directory: &Path,
+    binaries: &Path,
+    shutdown: &Shutdown,
+) -> anyhow::Result<LocalCluster> {
+    let more = format!("[snapshot]\ncommands = 0\n{limits}");
+    let local_events = super::build_rules::of(binaries)?.has_local_events();
+    let plan = LocalPlan { sessions: 2, event_journals: 2, local_events, more, ..LocalPlan::of(shape) };
+    let configuration = Configuration::load(&plan.write(directory)?)?;
+    let mut cluster = LocalCluster::start(configuration, binaries)?;
+    cluster.wait_until_ready(shutdown)?;
+    Ok(cluster)
+}
+
+/// The longest wait during a settlement, the takeovers, and the time from the first payment until the owner has the last
+/// report. Times are in milliseconds.
+fn measure_settlement(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; 3]> {
+    let directory = temporary_directory()?;
+    // The margin is for the holdings of the configured accounts.
+    let limits = format!("[engine]\nholdings = {}\n", args.positions.saturating_add(1 << 16));
+    let mut cluster = start(args.shape, &limits, directory.path(), binaries, shutdown)?;
+    let mut holders = Holders::prepare(&cluster, args.positions)?;
+    cluster.wait_until_settled(CATCH_UP_TIMEOUT, shutdown)?;
+    let (clock, gateway) = (cluster.clock(), crate::load::fix_addresses(cluster.configuration())[0]);
+    let mut other = Member::log_on(gateway, "CLIENT2", clock)?;
+    let before = takeovers(cluster.configuration())?;
+    let is_done = AtomicBool::new(false);
+    let (longest, took) = std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| other.longest_wait(Member::bid, || is_done.load(Ordering::Relaxed)));
+        let settled = holders.settle(&cluster, || {});
+        is_done.store(true, Ordering::Relaxed);
+        let Ok(longest) = waiting.join() else { bail!("a member's thread panicked") };
+        let (_, took) = settled?;
+        Ok((longest.context("the other member is not served")?, took))
+    })?;
+    let takeovers = takeovers(cluster.configuration())? - before;
+    // The client would log warnings if it outlived the gateways.
+    drop(holders);
+    cluster.kill_all();
+    Ok([longest.0 as f64 / 1e6, takeovers as f64, took.0 as f64 / 1e6])
+}
+
 /// For each command, the longest wait in milliseconds and the takeovers.
 fn measure(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<Vec<[f64; 2]>> {
     let directory = temporary_directory()?;
-    let more = format!("[snapshot]\ncommands = 0\n{}", resting::limits(args.resting));
-    let local_events = super::build_rules::of(binaries)?.has_local_events();
-    let plan = LocalPlan { sessions: 2, event_journals: 2, local_events, more, ..LocalPlan::of(args.shape) };
-    let configuration = Configuration::load(&plan.write(directory.path())?)?;
-    let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
-    cluster.wait_until_ready(shutdown)?;
-    let (gateway, clients) = (crate::load::fix_addresses(&configuration)[0], plan.comp_ids());
-    let mut owner = Member::log_on(gateway, &clients[0], cluster.clock())?;
-    let mut other = Member::log_on(gateway, &clients[1], cluster.clock())?;
+    let mut cluster =
+        start(args.shape, &resting::limits(args.resting), directory.path(), binaries, shutdown)?;
+    let configuration = cluster.configuration().clone();
+    let gateway = crate::load::fix_addresses(&configuration)[0];
+    let mut owner = Member::log_on(gateway, "CLIENT1", cluster.clock())?;
+    let mut other = Member::log_on(gateway, "CLIENT2", cluster.clock())?;
     for order in 0..args.resting {
         owner.bid(order)?;
         owner.receive(order.saturating_sub(IN_FLIGHT))?;
@@ -138,7 +196,7 @@ fn measure(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::R
     owner.receive(1 + args.resting)?;
     let mut figures = Vec::new();
     for (command, cancels) in COMMANDS {
-        cluster.wait_until_settled(Nanos(100 * Nanos::SECOND.0), shutdown)?;
+        cluster.wait_until_settled(CATCH_UP_TIMEOUT, shutdown)?;
         let before = takeovers(&configuration)?;
         let reports = owner.client.received() + if cancels { args.resting } else { 0 };
         let words = command.split(' ').chain("--by bench --why bench --yes --patience 100".split(' '));
@@ -146,7 +204,8 @@ fn measure(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::R
         let is_confirmed = AtomicBool::new(false);
         let longest = std::thread::scope(|scope| {
             let waiting = scope.spawn(|| {
-                let longest = other.longest_wait(|| is_confirmed.load(Ordering::Relaxed));
+                let longest =
+                    other.longest_wait(Member::ask_for_status, || is_confirmed.load(Ordering::Relaxed));
                 longest.context("the other member is not served")
             });
             let reading = scope.spawn(|| owner.receive(reports).context("the owner lacks reports"));
@@ -162,9 +221,33 @@ fn measure(args: &PausesArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::R
     Ok(figures)
 }
 
+fn run_settlements(
+    args: &PausesArgs,
+    builds: &[PathBuf],
+    out: &mut dyn Write,
+    shutdown: &Shutdown,
+) -> anyhow::Result<()> {
+    let mut runs = Vec::new();
+    for run in 1..=args.runs {
+        let each = builds.iter().map(|binaries| measure_settlement(args, binaries, shutdown));
+        runs.push(each.collect::<anyhow::Result<Vec<_>>>()?);
+        writeln!(out, "run {run}: {:.0?}", runs[run - 1])?;
+    }
+    let heading = "  longest wait, ms   takeovers  settlement, ms".repeat(builds.len());
+    write!(out, "\n{:<28}{heading}\n{:<28}", "medians", "contract settle")?;
+    for build in 0..builds.len() {
+        let [wait, takeovers, took] = [0, 1, 2].map(|at| median(runs.iter().map(|run| run[build][at])));
+        write!(out, "{wait:>18.1}{takeovers:>12}{took:>16.0}")?;
+    }
+    Ok(writeln!(out)?)
+}
+
 pub(super) fn run(args: &PausesArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     ensure!(args.resting > 0 && args.runs > 0, "every number must be above zero");
     let builds: Vec<_> = [binaries_beside_this_one()?].into_iter().chain(args.binaries.clone()).collect();
+    if args.positions > 0 {
+        return run_settlements(args, &builds, out, shutdown);
+    }
     let mut runs = Vec::new();
     for run in 1..=args.runs {
         let each = builds.iter().map(|binaries| measure(args, binaries, shutdown));

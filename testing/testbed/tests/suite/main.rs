@@ -22,6 +22,7 @@ mod clients;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;
 mod contract_console;
+mod contract_failover;
 mod customer_views;
 mod deployment;
 mod end_to_end;

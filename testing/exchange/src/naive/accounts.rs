@@ -154,7 +154,8 @@ impl Model {
 
     /// §7: whether an opened account may trade in an instrument.
     fn may_trade(&self, account: u32, instrument: InstrumentId) -> bool {
-        let has_own_rights = self.risk.keys().chain(self.permissions.keys()).any(|(of, _)| *of == account);
+        let has_own_rights = self.risk.keys().chain(self.permissions.keys()).any(|(of, _)| *of == account)
+            || self.contracts.unblocked.contains(&account);
         let is_limited = self.account_owner(account).is_some_and(|owner| self.limited.contains(&owner));
         let is_first = self.rules_7.customers.values().any(|first| first.0 == account);
         let has_sums = self.default_limits(account, instrument).is_some_and(

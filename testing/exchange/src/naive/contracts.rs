@@ -3,7 +3,7 @@
 use super::prices::by_the_exchange;
 use super::{Fault, Instrument, Model};
 use crate::support::OwnedExtension;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::command::{Checks, InstrumentTerms, OperatorAction, Phase};
 use wire::contracts::{Contract, ContractChanged, ContractState};
 use wire::event::{CancelReason, InstrumentDefined, RejectReason};
@@ -23,6 +23,8 @@ pub(super) struct Contracts {
     uses: BTreeMap<u32, u32>,
     /// When each symbol's last contract was removed.
     removed: BTreeMap<Symbol, u64>,
+    /// Accounts that had limits or a permission in a removed contract. That has unblocked them for good (§7).
+    pub(super) unblocked: BTreeSet<u32>,
     /// The command that produced the last slice of a settlement, and its time.
     last_slice: (u64, u64),
 }
@@ -247,6 +249,8 @@ impl Model {
             self.contracts.listed.remove(&id);
             self.markets.remove(&id.0);
             self.holdings.retain(|(_, of)| *of != id.0);
+            let with_rights = self.risk.keys().chain(self.permissions.keys()).filter(|(_, of)| *of == id.0);
+            self.contracts.unblocked.extend(with_rights.map(|(account, _)| *account));
             self.risk.retain(|(_, of), _| *of != id.0);
             self.permissions.retain(|(_, of), _| *of != id.0);
         }

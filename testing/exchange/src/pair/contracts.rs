@@ -34,7 +34,9 @@ impl ContractIds {
     /// Mostly a contract that trades, and rarely the bare slot of one. `None` leaves room for other instruments.
     pub(super) fn any(&self, d: &mut Draw) -> Option<InstrumentId> {
         match d.below(60) {
-            20..56 if !self.trading.is_empty() => Some(d.of(&self.trading)),
+            // One contract is busy, so that its accounts have several orders at once.
+            20..42 => self.trading.first().copied(),
+            42..56 if !self.trading.is_empty() => Some(d.of(&self.trading)),
             56..59 if !self.seen.is_empty() => Some(d.of(&self.seen)),
             59 if !self.seen.is_empty() => Some(InstrumentId(d.of(&self.seen).slot().into())),
             _ => None,
@@ -86,6 +88,11 @@ pub(super) fn adapted(command: OwnedCommand, model: &Model, d: &mut Draw) -> Own
             if terms.side != closing && !d.one_in(10) {
                 // The price is mirrored too, so that most of these orders still rest.
                 (terms.side, terms.price) = (closing, Price(2_000_i64.saturating_sub({ terms.price }.0)));
+            }
+            if d.one_in(2) {
+                // Far from the market, it waits until other orders have reduced the position.
+                terms.price = Price(if terms.side == Side::Buy { 965 } else { 1_035 });
+                terms.time_in_force = TimeInForce::GoodTillCancel;
             }
             terms.qty = Qty(d.of(&[10, 10, 20, size.unsigned_abs().max(10), { terms.qty }.0]));
             OwnedCommand::from(NewOrder { terms, ..order }).with(&ReduceOnly(1))

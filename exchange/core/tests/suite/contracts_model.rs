@@ -65,7 +65,10 @@ const COVERED: [&str; 40] = [
 /// A run from a seed.
 fn run(limits: Limits, fault: Option<Fault>, seed: u64, commands: usize) -> Result<Coverage, String> {
     let (mut random, mut pair) = (SmallRng::seed_from_u64(seed), Pair::new(limits, fault));
-    let mut generator = Generator::under(Rules(9)).with_contracts();
+    // Customers make the tables large, and so snapshots slow.
+    let has_customers = seed % 10 == 5;
+    let generator = Generator::under(Rules(9)).with_contracts();
+    let mut generator = if has_customers { generator.with_customers() } else { generator };
     let mut scripted = generator.prologue();
     for at in 0..commands {
         if at == UPGRADE_AT {
@@ -84,7 +87,8 @@ fn run(limits: Limits, fault: Option<Fault>, seed: u64, commands: usize) -> Resu
         };
         let mut verdict = pair.apply(step.source, step.incarnation, &step.command);
         // A snapshot between two slices is rare unless it is sought.
-        if at % RESTORED_EVERY == 0 || at % 3 == 0 && pair.model.last_settlement_slice().is_some() {
+        let is_due = at % RESTORED_EVERY == 0 || at % 3 == 0 && pair.model.last_settlement_slice().is_some();
+        if is_due && (!has_customers || at % (25 * RESTORED_EVERY) == 0) {
             verdict = verdict.and_then(|()| pair.compare()).and_then(|()| pair.restore_from_snapshot());
         }
         verdict.map_err(|why| format!("seed {seed}, command {at}: {why}"))?;

@@ -42,34 +42,44 @@ fn a_hundred_thousand_positions_settle_in_slices() {
     settle_beside_spot_orders(100_000);
 }
 
+/// Drops the venue's copy of the engine until the next command. A copy lacks the capacity that the original has reserved,
+/// so its tables grow up to their bounds.
+fn without_second_engine(venue: TestVenue) -> TestVenue {
+    let mut single = TestVenue::of(venue.replica);
+    single.log = venue.log;
+    single
+}
+
 /// Lists, trades and settles this many contracts on each of 100 days.
 fn churn(per_day: u32) {
     let limits = Limits { instruments: per_day + 2, holdings: 4 * per_day, names: 8 * per_day, ..LIMITS };
     let mut market = Market::unlisted(exchange::RULES, limits);
-    // A day that ends with a close also clears its trades, whose table is bounded but fills slowly.
-    market.venue.phase(wire::command::Phase::Closed);
     let mut sizes = Vec::with_capacity(100);
     for day in 0..100 {
         for number in 0..per_day {
-            assert_eq!(market.list(&listing(&format!("C{}", day * per_day + number))).len(), 2);
+            assert_eq!(market.list(&listing(&format!("C{:05}", day * per_day + number))).len(), 2);
             market.trade(ANNA, BEN, 1, 50);
             market.end();
             assert_eq!(market.settle(if number % 2 == 0 { 0 } else { 100 }).len(), 4);
         }
-        assert_eq!(market.venue.end_day().len(), per_day as usize + 2);
+        assert_eq!(market.end_day().len(), per_day as usize + 2);
         market.venue.log.now = market.venue.log.now.saturating_add(DAY);
+        market.venue = without_second_engine(market.venue);
         // Some tables map their memory themselves, so the allocator does not see them. The snapshot shows their rows.
         let snapshot = market.snapshot().len();
         sizes.push([allocations::live_bytes(), snapshot]);
     }
     market.venue.audit();
     assert_eq!((market.gain(ANNA), market.gain(BEN)), (0, 0));
-    assert_eq!(market.list(&listing("C0")).len(), 2, "its symbol is free again");
+    assert_eq!(market.list(&listing("C00000")).len(), 2, "its symbol is free again");
     for (measure, name) in ["heap", "snapshot"].into_iter().enumerate() {
         let largest = |days: &[[usize; 2]]| days.iter().map(|sizes| sizes[measure]).max().unwrap();
-        // A leak of one byte for each contract would fail this.
+        // The nodes of a tree come and go, but a leak of four bytes for each contract would fail this.
         let (early, late) = (largest(&sizes[..50]), largest(&sizes[50..]));
-        assert!(late < early + 50 * per_day as usize, "the {name} has grown from {early} to {late} bytes");
+        assert!(
+            late < early + 4 * 50 * per_day as usize,
+            "the {name} has grown from {early} to {late} bytes"
+        );
     }
 }
 

@@ -553,7 +553,7 @@ impl Sessions {
         let (to, metadata) = events.add(session, report);
         wire::contracts::write_event(to, metadata, body);
         events.attach(attached);
-        self.copy_last_of(events, session, body.account, owner);
+        self.send_drop_copies(events, session, Some(&(body.account, owner)));
     }
 
     /// Reports a transfer in a compact event, which packs several transfers together. Appends to the last
@@ -618,7 +618,7 @@ impl Sessions {
     #[inline(always)]
     pub(crate) fn copy_last(&mut self, events: &mut EventSink, session: SessionId) {
         if !self.copies.is_empty() {
-            self.send_drop_copies(events, session);
+            self.send_drop_copies(events, session, None);
         }
     }
 
@@ -638,23 +638,21 @@ impl Sessions {
         }
     }
 
-    /// Copies the last event, if it is an execution report, to each subscriber in session id order.
+    /// Copies the last event, if it is an execution report or a settlement, to each subscriber in session id order. For a
+    /// settlement, `settled` has the account and its owner.
     #[inline(never)]
-    fn send_drop_copies(&mut self, events: &mut EventSink, session: SessionId) {
-        let Some(original) = events.last() else { return };
-        let data = Event::read_verified(events.bytes(original)).and_then(|event| event.data());
-        let Some(account) = data.ok().and_then(|data| data.execution()) else { return };
-        self.copy_last_of(events, session, account, self.participant(session));
-    }
-
-    fn copy_last_of(
+    fn send_drop_copies(
         &mut self,
         events: &mut EventSink,
         session: SessionId,
-        account: AccountId,
-        participant: ParticipantId,
+        settled: Option<&(AccountId, ParticipantId)>,
     ) {
         let Some(original) = events.last() else { return };
+        let executed = || {
+            let data = Event::read_verified(events.bytes(original)).and_then(|event| event.data());
+            Some((data.ok()?.execution()?, self.participant(session)))
+        };
+        let Some((account, participant)) = settled.copied().or_else(executed) else { return };
         let account = (account != AccountId(0)).then_some(DropCopySource::Account(account));
         let participant =
             (participant != ParticipantId(0)).then_some(DropCopySource::Participant(participant));

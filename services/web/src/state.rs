@@ -344,7 +344,7 @@ impl ExchangeState {
             EventData::TradeBusted(body) => self.correct(event, &body.trade, TradeStatus::Busted),
             EventData::TradeCorrected(body) => self.correct(event, &body.trade, TradeStatus::Corrected),
             EventData::InstrumentDefined(body) => {
-                _ = self.symbols.insert(body.terms.symbol, body.terms.instrument)
+                self.symbols.insert(body.terms.symbol, body.terms.instrument);
             }
             EventData::PhaseChanged(body) => self.calls.handle_phase(body.instrument, event),
             // Keep as many trades as the engine does. It can correct any of them, which changes balances.

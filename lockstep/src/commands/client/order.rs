@@ -104,7 +104,7 @@ impl Entry {
     async fn enter(&self, client: &Client, order: NewOrder) -> anyhow::Result<Vec<ExecutionReport>> {
         let (id, NewOrder { terms, account, .. }) = (order.request_id.to_string(), order.clone());
         let (answer, attached) = if self.reduce_only {
-            let attributes = vec![AttributeValue::new(&attributes::REDUCE_ONLY, 1)];
+            let attributes = vec![AttributeValue::new(attributes::REDUCE_ONLY, 1)];
             let order = AttributedOrder { account, ..AttributedOrder::new(id.as_str(), terms, attributes) };
             (client.request(order).await?, AttachmentBuffer::of(&ReduceOnly(1)))
         } else {

@@ -355,7 +355,7 @@ impl Member {
         }
         let Some((instrument, book)) = books.find(symbol) else {
             self.session.send(now, msg_type::SECURITY_STATUS, |fields| {
-                messages::unknown_status(fields, &id, symbol, false)
+                messages::unknown_status(fields, &id, symbol, false);
             });
             return;
         };

@@ -17,7 +17,6 @@ use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelu
 /// The retransmit interval for an instruction that has had no response.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// To show the result of a command that was already executed, the client searches backwards through the
 /// events. This is the number of events that it goes back in the first step. The distance doubles with each
 /// step.
@@ -255,7 +254,6 @@ impl InstructionClient {
             if synced >= Some(last) {
                 return Ok(());
             }
-            std::thread::sleep(SYNC_POLL_INTERVAL);
             self.receive("a logger to sync its events; the command itself is committed", &mut |_| {})?;
         }
     }

@@ -186,7 +186,7 @@ impl FixSession {
     ) -> Result<(), FrameError> {
         if !is_for_fix(event) {
             self.write_for_event(is_uncertain, |session| {
-                reports::report_positions(session, now, event, context)
+                reports::report_positions(session, now, event, context);
             });
         } else if !event.base_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
             && self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?

@@ -3,9 +3,11 @@
 use super::*;
 use testing::allocations;
 
-/// Settles this many positions, and trades in another instrument between the slices.
-fn settle_beside_spot_orders(positions: u32) {
+/// Test builds audit every account after each command, so `lockstep bench pauses --positions` covers the large case.
+#[test]
+fn a_command_pays_at_most_one_slice_and_spot_orders_go_on() {
     const SLICE: usize = 16;
+    let positions: u32 = 320;
     let limits = Limits { accounts: positions + 2, holdings: 2 * positions, ..LIMITS };
     let mut market = Market::with_limits(limits);
     market.venue.money(VAULT, Transfer::Deposit, i128::from(positions) * 50 * CENT);
@@ -30,16 +32,6 @@ fn settle_beside_spot_orders(positions: u32) {
     }
     assert_eq!((paid, market.pool(), market.exchange().positions().count()), (positions as usize, 0, 0));
     market.venue.audit();
-}
-
-#[test]
-fn a_command_pays_at_most_one_slice_and_spot_orders_go_on() {
-    settle_beside_spot_orders(320);
-}
-
-#[test]
-fn a_hundred_thousand_positions_settle_in_slices() {
-    settle_beside_spot_orders(100_000);
 }
 
 /// Drops the venue's copy of the engine until the next command. A copy lacks the capacity that the original has reserved,

@@ -34,13 +34,13 @@ class ListContract(TypedDict):
     description: str  #: What it pays for, in one line. It never changes.
     expiryTime: Time  #: When trading stops.
     feeTiers: NotRequired[list[FeeTier] | None]  #: The fee rates by tier, charged on the lesser of the price and the cap less the price. Default: no fees.
-    lot: NotRequired[str | None]  #: The lot size. It sets the decimal places of quantities, unless `quantityDecimals` is higher. Default: "1".
+    lot: NotRequired[str | None]  #: The lot size: order quantities must be multiples of it. Without `quantityDecimals`, quantities have as many decimal places as this value is written with. Default: "1".
     minimumValue: NotRequired[str | None]  #: The lowest value of an order.
     priceDecimals: NotRequired[int | None]  #: The decimal places of prices. Extra places allow a final price between two ticks.
     quantityDecimals: NotRequired[int | None]  #: The decimal places of quantities.
     reason: str  #: The reason for the audit trail, in ASCII.
     symbol: str  #: Its symbol, of up to 16 characters.
-    tick: str  #: The tick size, such as "0.01". It sets the decimal places of prices, unless `priceDecimals` is higher.
+    tick: str  #: The tick size, such as "0.01". Without `priceDecimals`, prices have as many decimal places as this value is written with.
 
 
 class Outcome(TypedDict):

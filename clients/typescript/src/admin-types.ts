@@ -35,7 +35,7 @@ export interface ListContract {
   expiryTime: Time;
   /** The fee rates by tier, charged on the lesser of the price and the cap less the price. Default: no fees. */
   feeTiers?: Array<FeeTier> | null;
-  /** The lot size. It sets the decimal places of quantities, unless `quantityDecimals` is higher. Default: "1". */
+  /** The lot size: order quantities must be multiples of it. Without `quantityDecimals`, quantities have as many decimal places as this value is written with. Default: "1". */
   lot?: string | null;
   /** The lowest value of an order. */
   minimumValue?: string | null;
@@ -47,7 +47,7 @@ export interface ListContract {
   reason: string;
   /** Its symbol, of up to 16 characters. */
   symbol: string;
-  /** The tick size, such as "0.01". It sets the decimal places of prices, unless `priceDecimals` is higher. */
+  /** The tick size, such as "0.01". Without `priceDecimals`, prices have as many decimal places as this value is written with. */
   tick: string;
 }
 

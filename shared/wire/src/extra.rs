@@ -318,7 +318,8 @@ bodies! {
     0x7C EndContract for "exchange" {
         /// The contract.
         instrument: InstrumentId,
-        /// The new expiry. With 0, or any other time that has passed, trading stops now.
+        /// When trading is to stop. A future time replaces the contract's expiry. Any earlier time, including 0,
+        /// stops trading immediately.
         at: Nanos,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,

@@ -597,7 +597,8 @@ impl Accounts {
         }
     }
 
-    /// Drops the accounts' own limits and permissions in the instruments that were removed.
+    /// Deletes the per-instrument risk limits and trading permissions that accounts have in removed contracts. Each
+    /// of these settings keeps a holding allocated, so those holdings could otherwise never be freed.
     pub(crate) fn clear_rights(&mut self, is_removed: impl Fn(InstrumentId) -> bool) {
         for row in
             self.rows.iter_mut().filter(|row| row.instrument.is_contract() && is_removed(row.instrument))

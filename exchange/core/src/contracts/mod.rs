@@ -22,7 +22,8 @@ use wire::extra::{EndContract, ListContract};
 use wire::market::MarketTerms;
 use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, Money, Nanos, Price, ReportSeq, Seq, SessionId};
 
-/// When contracts need the engine's attention. Only `last_slice` is replicated state; the rest follows from the contracts.
+/// The timers of contracts: their expiries, and the timeout of the next slice of a settlement. Snapshots store only
+/// `last_slice`, because the other fields are rebuilt from the contracts.
 #[derive(Clone, Debug)]
 pub(crate) struct ContractTimers {
     /// The contracts that still trade, by expiry.

@@ -45,8 +45,9 @@ impl Order {
 }
 
 impl Exchange {
-    /// Checks that a contract supports these terms, and returns it. Fill-or-kill, minimum quantities and auctions count on
-    /// resting orders, but a fill can cancel reduce-only ones.
+    /// Checks that contracts support the order's type and instructions, and returns the order's contract. Fill-or-
+    /// kill orders, minimum quantities and auctions are unsupported because they compute the available liquidity in
+    /// advance. In a contract that figure is unreliable, since any fill can cancel resting reduce-only orders.
     #[inline(never)]
     pub(crate) fn check_contract_terms(&self, terms: &Terms) -> Result<Contract, RejectReason> {
         use TimeInForce::{Day, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
@@ -184,8 +185,9 @@ impl Exchange {
         (fee, self.echoes.with_value(order.echo, &change))
     }
 
-    /// Cancels an account's newest reduce-only orders until its position covers the rest. An order's own fill never
-    /// causes this, so neither order of the trade is among them.
+    /// Cancels an account's newest reduce-only orders until their total no longer exceeds its position. The matcher
+    /// calls this after each trade, and may keep using both orders of that trade: filling a reduce-only order lowers
+    /// the total and the position equally, so neither order is ever cancelled here.
     #[inline(never)]
     pub(crate) fn trim_reduce_only(&mut self, key: PositionKey, context: &mut CommandContext<'_>) {
         while !self.accounts.contracts.covers_reducing(key, 0)

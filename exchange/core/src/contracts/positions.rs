@@ -61,8 +61,9 @@ impl Contracts {
         self.reducing.extend((total != 0).then_some((key, total)));
     }
 
-    /// What an order reserves for an open quantity of `qty`. A market order that found no level is funded at the cap, and
-    /// reserves nothing.
+    /// The money that an order reserves for an open quantity of `qty`. Two kinds of order reserve nothing: a reduce-
+    /// only order, and a market order that found no price level to trade with. The second kind is marked by a
+    /// funding price equal to the cap.
     pub(crate) fn reservation(&self, market: &MatchingTerms, order: Exposure, qty: Qty) -> i128 {
         let contract = self
             .get(market.id)

@@ -19,11 +19,13 @@ pub(crate) struct SlotUse {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ContractSlots {
     pub(super) instruments: BTreeMap<InstrumentId, Instrument>,
-    /// From the highest slot downwards, far from the ids that people choose.
+    /// The use of each slot (the lower 16 bits of a contract's id). Index 0 is slot 65,535, because contracts take
+    /// slots from the top, away from the low ids that operators give to other instruments.
     pub(crate) slots: Vec<SlotUse>,
     /// The symbols of removed contracts, and when each becomes free.
     pub(crate) reserved: BTreeMap<Symbol, Nanos>,
-    /// The first ladders of removed contracts, which are empty. Not part of the replicated state.
+    /// The emptied order books of removed contracts, each identified by its first ladder. New instruments reuse
+    /// them. Not part of the replicated state.
     pub(super) free_ladders: Vec<u32>,
 }
 

@@ -536,8 +536,9 @@ impl Sessions {
         self.copy_last(events, session);
     }
 
-    /// Sends the settlement of a position to a session, which may be 0, and to the drop copies of that session, of the
-    /// account and of its `owner`.
+    /// Emits a `PositionSettled` event to `session`, followed by its drop copies. Copies go to the subscribers of
+    /// that session, of the account and of `owner`, the account's participant. If `session` is 0, no client receives
+    /// the original event, but followers and drop copies still do.
     pub(crate) fn report_settlement(
         &mut self,
         events: &mut EventSink,

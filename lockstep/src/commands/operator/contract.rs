@@ -29,8 +29,8 @@ pub(crate) enum ContractCommand {
     /// Names the final price of a contract that has ended, and pays its positions. This cannot be undone, and is safe to
     /// repeat.
     Settle(WithIdentity<SettleArgs>),
-    /// Shows the contracts, or one contract with its positions. It loads the whole state from the loggers, so programs
-    /// should use the API.
+    /// Shows all contracts, or one contract with its positions. Each run loads the exchange's whole state from the
+    /// loggers, so use the HTTP API for frequent queries.
     Show(lockstep::at::contracts::ShowArgs),
 }
 

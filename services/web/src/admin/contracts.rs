@@ -33,12 +33,14 @@ requests! {
         currency: String,
         /// The highest final price, such as "1".
         cap: String,
-        /// The tick size, such as "0.01". It sets the decimal places of prices, unless `priceDecimals` is higher.
+        /// The tick size, such as "0.01". Without `priceDecimals`, prices have as many decimal places as this value is
+        /// written with.
         tick: String,
         /// When trading stops.
         #[schema(value_type = Time)]
         expiry_time: Value,
-        /// The lot size. It sets the decimal places of quantities, unless `quantityDecimals` is higher. Default: "1".
+        /// The lot size: order quantities must be multiples of it. Without `quantityDecimals`, quantities have as many
+        /// decimal places as this value is written with. Default: "1".
         lot: Option<String>,
         /// The decimal places of prices. Extra places allow a final price between two ticks.
         price_decimals: Option<u8>,

@@ -64,10 +64,11 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Adds the records of a log that come after a position. Those that retention has removed do not count.
+    /// Extends this backlog by the records of `log` that the webhook receiver has not yet acknowledged, which are those
+    /// after the event `acknowledged`. Records that retention has deleted can no longer be sent, and are not counted.
     ///
     /// # Errors
-    /// The node lacks the oldest of them, or the file cannot be read.
+    /// The node lacks the oldest unacknowledged record, or the file cannot be read.
     pub(super) fn with<R: Positioned>(self, log: &LogView<R>, acknowledged: Outbound) -> io::Result<Self> {
         // Most receivers are up to date, which the last record shows without a search.
         if log.get(log.end().saturating_sub(1))?.is_some_and(|last| last.position() <= acknowledged) {

@@ -1,7 +1,8 @@
 //! The events that only contracts have. [`EventData`](crate::EventData) cannot grow, so they have a table of their own.
 //!
-//! They move money, so they are not [safe to skip](Event::is_skippable): a released follower stops at the first of them,
-//! instead of computing wrong balances.
+//! A program that ignored these events would compute wrong balances, so their kinds are not marked as [safe to
+//! skip](Event::is_skippable). Followers of release 0.5.0 and earlier do not know these kinds, and therefore stop
+//! with an error when the first contract is listed.
 
 use super::Contract;
 use crate::bodies::bodies;
@@ -37,9 +38,10 @@ bodies! {
         act: OperatorAction,
     }
 
-    /// A position was closed at the final price. The event goes to the session that last traded the position, if that
-    /// still belongs to the account's owner, and to the drop copies. An account that was opened by name has its
-    /// [balances](crate::market::Balances) attached.
+    /// One account's position was closed at the contract's final price, and paid from the contract's pool. The event
+    /// is addressed to the session that last traded the position, unless that session has since been reassigned to
+    /// another participant. Drop-copy sessions get it in either case. For a ledger account, the event also carries
+    /// the account's new [balances](crate::market::Balances).
     0xE2 PositionSettled {
         /// The account.
         account: AccountId,

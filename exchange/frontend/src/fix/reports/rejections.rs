@@ -8,6 +8,7 @@ use crate::fix::requests::{
 };
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal};
+use std::borrow::Cow;
 use wire::command::{NewOrder, ReplaceOrder};
 use wire::event::ResponseTo;
 use wire::{Attachments, Nanos, OrderId};
@@ -128,10 +129,10 @@ pub(crate) fn rejected_order(
     attached: Attachments<'_>,
     instruments: &Instruments,
     reason: RejectionReason,
-    text: &str,
+    text: Cow<'static, str>,
 ) -> RejectedOrder {
     if let Some(invalid) = RejectedOrder::attached(order.cl_ord_id, attached) {
-        return RejectedOrder { reason, text: text.to_owned(), ..invalid };
+        return RejectedOrder { reason, text, ..invalid };
     }
     let terms = order.terms;
     let instrument = terms.instrument;
@@ -143,9 +144,9 @@ pub(crate) fn rejected_order(
         cl_ord_id: order.cl_ord_id,
         symbol: symbol.unwrap_or_else(|| instrument.to_string().into_bytes().into()),
         side: codes::side(terms.side),
-        qty: qty.into(),
+        qty,
         reason,
-        text: text.to_owned(),
+        text,
     }
 }
 

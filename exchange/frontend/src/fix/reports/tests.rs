@@ -265,7 +265,7 @@ fn every_reject_reason_has_a_code_of_the_version() {
                 side: '5',
                 qty: b"1.5".as_slice().into(),
                 reason: RejectionReason::Invalid(reason),
-                text: "no".to_owned(),
+                text: "no".into(),
             };
             let lane = cluster::GatewayInstance { gateway: NodeId(10), incarnation: Incarnation(2) };
             reject_order(

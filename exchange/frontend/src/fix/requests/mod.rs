@@ -18,6 +18,8 @@ mod reference_data;
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
 use calendar::TradingCalendar;
 use fix::{FieldError, Fields, Message, SOH, Version, session, tags};
+use smallvec::SmallVec;
+use std::borrow::Cow;
 use wire::command::{
     CancelOnDisconnect, CancelOrder, CancelWhen, MassCancel, MassStatusRequest, NewOrder, ReplaceOrder,
     SelfTrade, Side, StatusRequest, Terms, TimeInForce,
@@ -216,12 +218,12 @@ impl RejectionReason {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RejectedOrder {
     pub(crate) cl_ord_id: ClOrdId,
-    pub(crate) symbol: Box<[u8]>,
+    pub(crate) symbol: SmallVec<[u8; 16]>,
     /// Side (54), as the client sent it.
     pub(crate) side: char,
-    pub(crate) qty: Box<[u8]>,
+    pub(crate) qty: Vec<u8>,
     pub(crate) reason: RejectionReason,
-    pub(crate) text: String,
+    pub(crate) text: Cow<'static, str>,
 }
 
 impl RejectedOrder {
@@ -258,7 +260,7 @@ impl RejectedOrder {
             side: char::from(*value(b"54=").first()?),
             qty: value(b"38=").into(),
             reason: RejectionReason::Invalid(reason),
-            text: String::from_utf8_lossy(value(b"58=")).into_owned(),
+            text: String::from_utf8_lossy(value(b"58=")).into_owned().into(),
         })
     }
 }
@@ -411,7 +413,7 @@ fn new_order(
             side: sent_side,
             qty: message.get(tags::ORDER_QTY).unwrap_or_default().into(),
             reason: RejectionReason::Invalid(reason),
-            text,
+            text: text.into(),
         })
     };
     let side = read_side(message, instruments.rules)?.map_err(rejected)?;

@@ -308,13 +308,21 @@ impl ClientSessions {
 
     /// Rejects a resent request that is too late to execute. `code` is the BusinessRejectReason (380), which
     /// new orders do not use.
-    fn reject_too_late(&mut self, now: Nanos, index: usize, request: &Request, code: u64, text: &str) {
+    fn reject_too_late(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: &Request,
+        code: u64,
+        text: &'static str,
+    ) {
         let Some(order) = request.new_order() else {
             return self.business_reject(now, index, request.id(), code, text);
         };
         let (attached, reason) =
             (self.clients[index].core.attached.get(), RejectionReason::Invalid(RejectReason::TooLate));
-        let rejected = reports::rejected_order(order, attached, &self.exchange.instruments, reason, text);
+        let rejected =
+            reports::rejected_order(order, attached, &self.exchange.instruments, reason, text.into());
         self.reject_order(now, index, &rejected);
     }
 

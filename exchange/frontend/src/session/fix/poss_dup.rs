@@ -177,11 +177,11 @@ impl PossDupRequest {
     pub(crate) fn rejected_order(&self) -> Option<RejectedOrder> {
         (&*self.msg_type == msg_type::NEW_ORDER_SINGLE.as_bytes()).then(|| RejectedOrder {
             cl_ord_id: self.cl_ord_id,
-            symbol: self.symbol.clone(),
+            symbol: self.symbol[..].into(),
             side: if self.side == Side::Sell { '2' } else { '1' },
-            qty: self.qty.clone(),
+            qty: self.qty.to_vec(),
             reason: RejectionReason::Invalid(RejectReason::TooLate),
-            text: NOT_DONE.to_owned(),
+            text: NOT_DONE.into(),
         })
     }
 

@@ -60,8 +60,7 @@ pub(crate) struct RecordingOutbox {
     /// Suspends recording while messages are written that can be rebuilt from events.
     pub(super) is_paused: bool,
     records: VecDeque<Vec<u8>>,
-    /// The body of the previous message in the current record, which is the base for delta encoding.
-    previous: Vec<u8>,
+    encoder: DeltaEncoder,
     due: Nanos,
 }
 
@@ -76,29 +75,51 @@ fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> {
     memchr::memchr_iter(SOH, body).map(move |end| &body[std::mem::replace(&mut start, end + 1)..end])
 }
 
-/// Splits `body` into its first field and the remainder.
-fn split_field(body: &[u8]) -> Option<(&[u8], &[u8])> {
-    body.iter().position(|byte| *byte == SOH).map(|end| (&body[..end], &body[end + 1..]))
-}
-
-/// Returns the longest common prefix of the two bodies that consists of whole fields.
-fn common_fields<'a>(body: &'a [u8], other: &[u8]) -> &'a [u8] {
-    let words = zip(body.as_chunks::<8>().0, other.as_chunks::<8>().0);
+fn common_prefix_len(one: &[u8], other: &[u8]) -> usize {
+    let words = zip(one.as_chunks::<8>().0, other.as_chunks::<8>().0);
     let at = 8 * words.take_while(|(one, other)| one == other).count();
-    let len = at + zip(&body[at..], &other[at..]).take_while(|(one, other)| one == other).count();
-    &body[..body[..len].iter().rposition(|byte| *byte == SOH).map_or(0, |end| end + 1)]
+    at + zip(&one[at..], &other[at..]).take_while(|(one, other)| one == other).count()
 }
 
-/// Delta-encodes `body` into `record`, leaving empty each field that is unchanged from `previous`. Most
-/// fields are unchanged, so whole runs are compared at once.
-fn write_changes(record: &mut Vec<u8>, mut body: &[u8], mut previous: &[u8], field_len: usize) {
-    loop {
-        let same = common_fields(body, previous);
-        record.resize(record.len() + memchr::memchr_iter(SOH, same).count(), SOH);
-        let Some((field, rest)) = split_field(&body[same.len()..]) else { return };
-        record.extend_from_slice(&field[..field.len().min(field_len)]);
-        record.push(SOH);
-        (body, previous) = (rest, split_field(&previous[same.len()..]).unwrap_or_default().1);
+/// Encodes each message of a record as its changes from the previous one.
+#[derive(Debug, Default)]
+struct DeltaEncoder {
+    /// The body of the previous message.
+    previous: Vec<u8>,
+    /// The length of each of its fields, including the separator.
+    field_lens: Vec<usize>,
+}
+
+impl DeltaEncoder {
+    /// Makes the next message be written in full.
+    fn reset(&mut self) {
+        self.previous.clear();
+        self.field_lens.clear();
+    }
+
+    /// Appends `body` to `record`, leaving each unchanged field empty, and cutting the others to `max_field_len`.
+    /// Most fields are unchanged, so whole runs of them are compared at once.
+    fn write(&mut self, record: &mut Vec<u8>, body: &[u8], max_field_len: usize) {
+        let (mut rest, mut previous, mut field) = (body, &self.previous[..], 0);
+        loop {
+            let mut same = common_prefix_len(rest, previous);
+            while let Some(&len) = self.field_lens.get(field).filter(|len| **len <= same) {
+                record.push(SOH);
+                (rest, previous, same, field) = (&rest[len..], &previous[len..], same - len, field + 1);
+            }
+            let Some(end) = rest[same..].iter().position(|byte| *byte == SOH).map(|end| same + end) else {
+                break;
+            };
+            record.extend_from_slice(&rest[..end.min(max_field_len)]);
+            record.push(SOH);
+            match self.field_lens.get_mut(field) {
+                Some(len) => previous = &previous[std::mem::replace(len, end + 1)..],
+                None => self.field_lens.push(end + 1),
+            }
+            (rest, field) = (&rest[end + 1..], field + 1);
+        }
+        self.field_lens.truncate(field);
+        body.clone_into(&mut self.previous);
     }
 }
 
@@ -122,7 +143,7 @@ impl RecordingOutbox {
             self.due = now.saturating_add(RECORD_DELAY);
         }
         self.records.push_back(Vec::with_capacity(MAX_RECORD_LEN));
-        self.previous.clear();
+        self.encoder.reset();
     }
 
     #[inline(never)]
@@ -135,9 +156,11 @@ impl RecordingOutbox {
         let Some(record) = self.records.back_mut() else { return };
         let head_at = record.len()..record.len() + size_of::<Head>();
         record.resize(head_at.end, 0);
-        write_changes(record, body, &self.previous, field_len);
-        // A truncated message cannot serve as the base for the next delta.
-        if field_len == usize::MAX { body } else { &[] }.clone_into(&mut self.previous);
+        self.encoder.write(record, body, field_len);
+        if field_len < usize::MAX {
+            // A truncated message cannot serve as the base for the next delta.
+            self.encoder.reset();
+        }
         let len = (record.len() - head_at.end) as u16; // bounded by the size of a record
         record[head_at].copy_from_slice(Head { seq, sending_time, msg_type, len }.as_bytes());
     }

@@ -2,15 +2,16 @@
 //!
 //! One thread serves all clients, so no operation blocks and each duty cycle does a bounded amount of work.
 //! Readable connections take turns within a shared read budget, which keeps a busy client from starving the
-//! others. Output for a slow reader is buffered, and the frontend is notified when that buffer exceeds its
-//! limit.
+//! others. As in fq_codel, a connection that has just become readable goes before those with a backlog, so a
+//! client that sends little does not wait for a whole round of busy ones. Output for a slow reader is buffered,
+//! and the frontend is notified when that buffer exceeds its limit.
 //!
 //! Polling is edge-triggered. A socket that was not read to the end raises no new event, so this module keeps
 //! its own queue of such sockets.
 
 use crate::channel::{Channel, certified_comp_ids};
 use crate::proxied::{Accepted, AwaitingHeader};
-use crate::read_budget::{FLOOD_READ_BYTES, READS_PER_CYCLE, ReadBudget};
+use crate::read_budget::{FLOOD_READ_BYTES, READ_BYTES, READS_PER_CYCLE, ReadBudget};
 use crate::socket_wait::{SampleTimer, WaitingBytes};
 use crate::{ClientEvent, ConnectionId, ConnectionRejection, RejectedConnections};
 use anyhow::Context;
@@ -63,7 +64,7 @@ struct Connection {
     is_closing: bool,
     /// Whether `unsent` has exceeded its size limit and the frontend has been notified of that.
     is_limit_reported: bool,
-    /// The number of reads in the connection's next turn, or `None` if it is not in the `readable` queue.
+    /// The number of reads in the connection's next turn, or `None` if it is not queued for one.
     next_turn: Option<usize>,
     /// Whether reading is paused to slow the client down; see [`ClientConnections::pause`].
     is_paused: bool,
@@ -122,9 +123,10 @@ pub struct ClientConnections {
     rejections: RejectedConnections,
     connections: HashMap<ConnectionId, Connection, FxBuildHasher>,
     next: u64,
-    /// Connections waiting for their turn to be read. Polling is edge-triggered, so a socket that still has
-    /// unread data must be remembered here.
+    /// Connections that have become readable, and wait for their first turn.
     readable: VecDeque<ConnectionId>,
+    /// Connections whose last turn left data unread.
+    backlogged: VecDeque<ConnectionId>,
     /// How many more TLS handshake steps may run in this duty cycle.
     handshakes: usize,
     budget: ReadBudget,
@@ -160,6 +162,7 @@ impl ClientConnections {
             connections: HashMap::default(),
             next: FIRST_CONNECTION,
             readable: VecDeque::new(),
+            backlogged: VecDeque::new(),
             handshakes: 0,
             budget: ReadBudget::default(),
             paused: Vec::new(),
@@ -230,18 +233,7 @@ impl ClientConnections {
         self.sample_unread_bytes(now);
         self.handshakes = HANDSHAKES_PER_CYCLE;
         self.budget.begin_cycle(now);
-        for _ in 0..self.readable.len() {
-            if self.budget.is_spent() {
-                break;
-            }
-            let Some(connection) = self.readable.pop_front() else { break };
-            work += 1;
-            if self.awaiting_header.contains(connection) {
-                self.read_header(connection, &mut handle);
-            } else {
-                self.read(connection, &mut handle);
-            }
-        }
+        work += self.take_turns(&mut handle);
         self.awaiting_header.expire(now, &mut self.rejections);
         for (connection, change) in std::mem::take(&mut self.send_changes) {
             work += 1;
@@ -267,6 +259,33 @@ impl ClientConnections {
         Ok(work)
     }
 
+    /// Gives each queued connection one turn, as far as the read budget lasts. Returns the number of turns.
+    fn take_turns(&mut self, handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>)) -> usize {
+        let (backlogged, mut turns) = (self.backlogged.len(), 0);
+        for _ in 0..self.readable.len() {
+            if self.budget.is_spent() {
+                break;
+            }
+            let Some(connection) = self.readable.pop_front() else { break };
+            turns += 1;
+            if self.awaiting_header.contains(connection) {
+                self.read_header(connection, handle);
+            } else {
+                self.read(connection, READ_BYTES, handle);
+            }
+        }
+        for served in 0..backlogged {
+            // One of them always gets its turn, or many small senders could starve them all.
+            if served > 0 && self.budget.is_spent() {
+                break;
+            }
+            let Some(connection) = self.backlogged.pop_front() else { break };
+            turns += 1;
+            self.read(connection, self.budget.read_len(), handle);
+        }
+        turns
+    }
+
     /// How long the bytes of the last [`ClientEvent::Received`] had waited in their socket.
     pub fn socket_wait(&self) -> Nanos {
         self.socket_wait
@@ -274,7 +293,7 @@ impl ClientConnections {
 
     fn sample_unread_bytes(&mut self, now: Nanos) {
         let Some(arrived) = self.sample_timer.poll(now) else { return };
-        for connection in self.readable.iter().chain(&self.paused) {
+        for connection in self.readable.iter().chain(&self.backlogged).chain(&self.paused) {
             // If the socket is broken, its next read reports that.
             if let Some(entry) = self.connections.get_mut(connection)
                 && let Ok(unread) = node::listener::unread_bytes(&*entry.stream.socket())
@@ -462,9 +481,11 @@ impl ClientConnections {
         Ok(())
     }
 
+    /// Gives a connection its turn, in reads of at most `read_len` bytes.
     fn read(
         &mut self,
         connection: ConnectionId,
+        read_len: usize,
         handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
     ) {
         let mut buffer = std::mem::take(&mut self.buffer);
@@ -482,11 +503,11 @@ impl ClientConnections {
                 }
                 self.handshakes -= 1;
             }
-            let read = entry.stream.read(&mut buffer[..self.budget.read_len()]);
+            let read = entry.stream.read(&mut buffer[..read_len]);
             let (address, has_more) = (entry.address, entry.is_peer_closed || entry.stream.has_more());
             let taken = read.as_ref().map_or(0, |count| *count);
             let is_interrupted = read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::Interrupted);
-            let is_drained = taken < self.budget.read_len() && !has_more && !is_interrupted;
+            let is_drained = taken < read_len && !has_more && !is_interrupted;
             self.socket_wait = entry.waiting_bytes.handle_read(self.now, taken, is_drained);
             if let Some(certificate) = entry.stream.take_certificate() {
                 handle(self, connection, ClientEvent::Certified(certified_comp_ids(&certificate)));
@@ -502,7 +523,7 @@ impl ClientConnections {
                     handle(self, connection, ClientEvent::Received(&buffer[..count]));
                     // Wipe the buffer, which may have contained a password.
                     buffer[..count].fill(0);
-                    if count < self.budget.read_len() && !has_more {
+                    if count < read_len && !has_more {
                         // A short read has drained the socket, so new data will raise a new event.
                         is_readable = false;
                         break;
@@ -526,7 +547,7 @@ impl ClientConnections {
         self.buffer = buffer;
         if is_readable && let Some(entry) = self.connections.get_mut(&connection) {
             entry.next_turn = Some((2 * turn).min(MAX_READS_PER_TURN));
-            self.readable.push_back(connection);
+            self.backlogged.push_back(connection);
         }
     }
 
@@ -640,7 +661,6 @@ impl ClientConnections {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
-    use crate::read_budget::READ_BYTES;
     use std::net::{Ipv4Addr, SocketAddrV4};
 
     const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
@@ -738,10 +758,49 @@ mod tests {
             };
             connections.poll(Nanos(0), count).unwrap();
             assert!(
-                read <= MAX_READS_PER_TURN * READ_BYTES && connections.readable.len() <= 1,
+                read <= MAX_READS_PER_TURN * READ_BYTES && connections.backlogged.len() <= 1,
                 "{read} bytes"
             );
         }
+    }
+
+    #[test]
+    fn a_client_that_sends_little_does_not_wait_for_a_round_of_those_with_a_backlog() {
+        const BUSY: usize = 12;
+        let limits = ConnectionLimits { connections: BUSY + 1, per_address: BUSY + 1, ..LIMITS };
+        let (mut connections, address) = listening(limits);
+        let mut clients: Vec<_> =
+            (0..=BUSY).map(|_| std::net::TcpStream::connect(address).unwrap()).collect();
+        let mut polite = clients.pop().unwrap();
+        let mut last = None;
+        while connections.count() <= BUSY {
+            connections.poll(Nanos(0), |_, id, _| last = Some(id)).unwrap();
+        }
+        // Each needs more than its first turn, and two of their later turns use up a cycle's budget.
+        for client in &mut clients {
+            client.write_all(&[b'x'; 7 * READ_BYTES]).unwrap();
+        }
+        let unread = |connections: &mut ClientConnections, id| {
+            node::listener::unread_bytes(&*connections.connections.get_mut(&id).unwrap().stream.socket())
+                .unwrap()
+        };
+        let polite_id = last.unwrap();
+        for id in FIRST_CONNECTION..polite_id.0 {
+            while unread(&mut connections, ConnectionId(id)) < 7 * READ_BYTES {}
+        }
+        let cycle = |connections: &mut ClientConnections| {
+            let mut read = Vec::new();
+            connections.poll(Nanos(0), |_, id, _| read.push(id)).unwrap();
+            read
+        };
+        let mut served = std::collections::BTreeSet::new();
+        while served.len() < BUSY {
+            served.extend(cycle(&mut connections));
+        }
+        polite.write_all(b"order").unwrap();
+        while unread(&mut connections, polite_id) == 0 {}
+        let read = cycle(&mut connections);
+        assert!(read[0] == polite_id && read.len() > 1, "{read:?}");
     }
 
     #[test]

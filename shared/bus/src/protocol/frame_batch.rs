@@ -93,10 +93,23 @@ impl<'a> FrameBatch<'a> {
         std::iter::from_fn(move || next.take().or_else(|| tail.next()))
     }
 
+    /// Each frame, with the distance of its number from the batch's first.
+    #[inline]
+    fn with_offsets(&self) -> impl Iterator<Item = (usize, &'a [u8])> + use<'a> {
+        let mut head = (!is_placeholder(self.head)).then_some((0, self.head));
+        let (mut tail, mut offset) = (self.tail.clone(), 0);
+        std::iter::from_fn(move || {
+            head.take().or_else(|| {
+                offset += 1 + tail.skip_placeholders();
+                Some((offset, tail.next()?))
+            })
+        })
+    }
+
     /// The bytes of each frame.
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-        self.blocks().filter(|block| !is_placeholder(block))
+        self.with_offsets().map(|(_, frame)| frame)
     }
 
     /// How many sequence numbers are consumed once a consumer has taken `frames` frames: all those before the
@@ -106,23 +119,23 @@ impl<'a> FrameBatch<'a> {
         if frames == self.count {
             return frames;
         }
-        let mut offsets = self.blocks().enumerate().filter(|(_, block)| !is_placeholder(block));
-        offsets.nth(frames).map_or(self.count, |(offset, _)| offset)
+        self.with_offsets().nth(frames).map_or(self.count, |(offset, _)| offset)
     }
 
     /// The packed form of each frame, or `None` if it did not arrive packed. The iterator never ends; zip it
     /// with the frames.
     #[inline]
     pub fn packed(&self) -> impl Iterator<Item = Option<&'a [u8]>> + use<'a> {
-        let mut packed = self.packed.clone().filter(|block| !is_placeholder(block));
-        std::iter::repeat_with(move || packed.next())
+        let mut packed = self.packed.clone();
+        std::iter::repeat_with(move || packed.next_frame())
     }
 
     /// Passes the frames to `take` in order, until it refuses one. Returns how many it accepted.
     #[inline]
     pub fn take_each(&self, mut take: impl FnMut(u64, &[u8]) -> Delivery) -> usize {
-        let numbered = self.blocks().zip(self.first..).filter(|(block, _)| !is_placeholder(block));
-        numbered.take_while(|(frame, number)| take(*number, frame).is_accepted()).count()
+        let is_taken =
+            |&(offset, frame): &(usize, &[u8])| take(self.first + offset as u64, frame).is_accepted();
+        self.with_offsets().take_while(is_taken).count()
     }
 
     /// Parses the batch as log frames. The subscription must already have verified their checksums.
@@ -146,9 +159,9 @@ impl<'a> FrameBatch<'a> {
 }
 
 /// Whether the frames form an unbroken hash chain, each continuing from the previous one.
-fn is_chained(blocks: Blocks<'_>) -> bool {
+fn is_chained(mut blocks: Blocks<'_>) -> bool {
     let mut previous = None;
-    blocks.filter(|block| !is_placeholder(block)).all(|bytes| {
+    std::iter::from_fn(|| blocks.next_frame()).all(|bytes| {
         Frame::read_verified(bytes).is_ok_and(|frame| {
             previous.replace(frame.position()).is_none_or(|previous| frame.follows(previous))
         })

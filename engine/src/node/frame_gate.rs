@@ -173,6 +173,15 @@ impl FrameGate {
         self.advance_committed();
     }
 
+    /// Whether all commands of a frame are the next to execute, and are committed. They then need no
+    /// [`FrameGate::check`], and one call of [`FrameGate::handle_taken`] advances past them all.
+    #[must_use]
+    pub fn is_next_committed(&self, frame: &Frame<'_>) -> bool {
+        self.speculative_positions.is_empty()
+            && frame.position().seq <= self.commit_index
+            && frame.follows(self.last_committed)
+    }
+
     /// Resets the gate for a state rebuild. `committed` is the position of the restored snapshot, or genesis.
     pub fn restart_at(&mut self, committed: Position) {
         self.last_committed = committed;

@@ -56,6 +56,25 @@ impl QuarantineFilter {
         (!self.stopped).then_some(Disposition::Execute)
     }
 
+    /// Whether no command after `last` needs [`QuarantineFilter::check`], because none is quarantined or poison.
+    pub(super) fn is_clear_after(&self, last: Seq) -> bool {
+        self.poison.is_none()
+            && self
+                .quarantined
+                .as_ref()
+                .is_some_and(|quarantined| quarantined.iter().all(|at| at.seq <= last))
+    }
+
+    /// Records that the commands with these sequence numbers were handed to the matching thread.
+    pub(super) fn handle_passed(&mut self, generation: u32, first: Seq, last: Seq) {
+        if generation != self.generation {
+            (self.generation, self.passed) = (generation, None);
+            self.skipped.clear();
+        }
+        self.passed = Some((self.passed.map_or(first, |(first, _)| first), last));
+        self.stopped = false;
+    }
+
     /// Records that a frame was handed to the matching thread. Returns true if it is a `Quarantine` frame for
     /// a command that the engine has already executed since its last state rebuild, in which case the state
     /// must be rebuilt again.
@@ -65,13 +84,8 @@ impl QuarantineFilter {
         frame: &Frame<'_>,
         disposition: Disposition,
     ) -> bool {
-        if generation != self.generation {
-            (self.generation, self.passed) = (generation, None);
-            self.skipped.clear();
-        }
         let at = frame.position();
-        let first = self.passed.map_or(at.seq, |(first, _)| first);
-        self.passed = Some((first, at.seq));
+        self.handle_passed(generation, at.seq, at.seq);
         if disposition == Disposition::Skip {
             tracing::warn!(%at, "skipped: this command is quarantined");
             self.skipped.push(at);

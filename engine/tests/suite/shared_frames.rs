@@ -103,6 +103,29 @@ fn an_engine_stops_within_a_frame_and_a_quarantine_leaves_out_only_that_command(
 }
 
 #[test]
+fn a_quarantine_within_a_committed_frame_takes_effect_before_and_after_its_execution() {
+    let history = history(&mut Log::new());
+    let last = position(history.last().unwrap());
+    for (back, is_known_early) in
+        [0, 3, ORDERS - 1].into_iter().flat_map(|back| [(back, true), (back, false)])
+    {
+        let skipped = Position { seq: Seq(last.seq.0 - back), ..last };
+        let mut rig = Rig::without_quarantine_list(LIMITS, 64, Standby::Muted, PoisonInMemory::default());
+        rig.report_quarantined(is_known_early.then_some(skipped).as_slice());
+        rig.sequence(1, &history);
+        rig.receive_leader(1, Position::GENESIS, last);
+        rig.run();
+        assert_eq!(
+            rig.engine.matcher.digest(),
+            digest(&history, last.seq, is_known_early.then_some(skipped))
+        );
+        rig.report_quarantined(&[skipped]);
+        rig.run();
+        assert_eq!(rig.engine.matcher.digest(), digest(&history, last.seq, Some(skipped)));
+    }
+}
+
+#[test]
 fn an_engine_rebuilds_if_a_new_epoch_drops_a_frame_that_it_has_executed() {
     let mut log = Log::new();
     let old = history(&mut log);

@@ -2,7 +2,9 @@
 
 use crate::protocol::{Head, Kind, MAX_BODY_BYTES};
 use crate::shares::Shares;
-use serde::{Deserialize, Serialize};
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -128,9 +130,26 @@ pub(crate) struct TableExtension<'a> {
     long_replies: Cow<'a, BTreeMap<u64, LongReply>>,
 }
 
+/// Every request looks up its session, so this is a hash map. Its order differs between engines, and so must
+/// never affect an outcome or a snapshot. Ids are positions in the log, which clients cannot choose.
+type SessionsById = HashMap<u64, Session, FxBuildHasher>;
+
+fn in_order_of_ids<'a, S>(sessions: impl IntoIterator<Item = (&'a u64, S)>) -> BTreeMap<u64, S> {
+    sessions.into_iter().map(|(id, session)| (*id, session)).collect()
+}
+
+fn serialize_sorted<S: Serializer>(sessions: &SessionsById, to: S) -> Result<S::Ok, S::Error> {
+    in_order_of_ids(sessions).serialize(to)
+}
+
+fn deserialize_sorted<'de, D: Deserializer<'de>>(from: D) -> Result<SessionsById, D::Error> {
+    Ok(BTreeMap::deserialize(from)?.into_iter().collect())
+}
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SessionTable {
-    by_id: BTreeMap<u64, Session>,
+    #[serde(serialize_with = "serialize_sorted", deserialize_with = "deserialize_sorted")]
+    by_id: SessionsById,
     /// The LRU order: maps the sequence number of a frame that used a session to the session's id. Entries
     /// are refreshed lazily during eviction, not on every request.
     by_use: BTreeMap<u64, u64>,
@@ -205,20 +224,21 @@ impl SessionTable {
     }
 
     pub(crate) fn extension(&self) -> TableExtension<'_> {
-        let details = self.by_id.values().map(|session| Cow::Borrowed(&session.details)).collect();
+        let sessions = in_order_of_ids(&self.by_id).into_values();
+        let details = sessions.map(|session| Cow::Borrowed(&session.details)).collect();
         TableExtension { details, long_replies: Cow::Borrowed(&self.long_replies.by_frame) }
     }
 
     pub(crate) fn restore_extension(&mut self, extension: TableExtension<'_>) {
         self.long_replies.by_frame = extension.long_replies.into_owned();
-        for (session, details) in self.by_id.values_mut().zip(extension.details) {
+        for (session, details) in in_order_of_ids(&mut self.by_id).into_values().zip(extension.details) {
             session.details = details.into_owned();
         }
     }
 
     /// Builds the indexes that snapshots do not store. This is the last step of a restore.
     pub(crate) fn restore_shares(&mut self) {
-        for session in self.by_id.values() {
+        for session in in_order_of_ids(&self.by_id).into_values() {
             self.shares.insert(&session.details.caller, session.listed, 1);
         }
         for (&frame, reply) in &self.long_replies.by_frame {
@@ -228,5 +248,26 @@ impl SessionTable {
 
     pub(crate) fn count(&self) -> usize {
         self.by_id.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_does_not_depend_on_the_layout_of_the_hash_map() {
+        let encoded = |capacity| {
+            let mut table = SessionTable::default();
+            table.by_id.reserve(capacity);
+            (1..=100_u8).for_each(|id| table.open(id.into(), 7, &[id], id % 2 == 0));
+            bincode::serde::encode_to_vec((&table, table.extension()), bincode::config::standard()).unwrap()
+        };
+        let bytes = encoded(0);
+        assert_eq!(bytes, encoded(10_000));
+        let ((mut table, extension), _): ((SessionTable, TableExtension<'_>), _) =
+            bincode::serde::decode_from_slice(&bytes, bincode::config::standard()).unwrap();
+        table.restore_extension(extension);
+        assert!(table.by_id.iter().all(|(id, session)| session.details.caller == [*id as u8]));
     }
 }

@@ -134,5 +134,8 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
     assert_eq!(report.unanswered, 0, "{report}");
     cluster.stop().unwrap();
     let (before, now) = (messages(&copy.join("log")), messages(&adopted.join("log")));
-    assert!(now.len() > before.len() + 900 && now[..before.len()] == before);
+    assert!(now[..before.len()] == before);
+    // Count commands, because how many of them share a frame depends on the machine's speed.
+    let added = now[before.len()..].iter().map(|frame| wire::Frame::read(frame).unwrap());
+    assert!(added.map(|frame| frame.header().command_count()).sum::<u64>() > 900);
 }

@@ -259,7 +259,8 @@ impl ClientConnections {
         Ok(work)
     }
 
-    /// Gives each queued connection one turn, as far as the read budget lasts. Returns the number of turns.
+    /// Reads from the newly readable connections and then from the backlogged ones, until this cycle's read
+    /// budget is spent. Each connection gets at most one turn. Returns the number of connections served.
     fn take_turns(&mut self, handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>)) -> usize {
         let (backlogged, mut turns) = (self.backlogged.len(), 0);
         for _ in 0..self.readable.len() {
@@ -275,7 +276,8 @@ impl ClientConnections {
             }
         }
         for served in 0..backlogged {
-            // One of them always gets its turn, or many small senders could starve them all.
+            // Serve one backlogged connection even if the budget is spent. Otherwise many clients that each send
+            // little could starve the backlogged ones.
             if served > 0 && self.budget.is_spent() {
                 break;
             }
@@ -776,7 +778,7 @@ mod tests {
         while connections.count() <= BUSY {
             connections.poll(Nanos(0), |_, id, _| last = Some(id)).unwrap();
         }
-        // Each needs more than its first turn, and two of their later turns use up a cycle's budget.
+        // Send more than a first turn reads, so that every busy client ends up with a backlog.
         for client in &mut clients {
             client.write_all(&[b'x'; 7 * READ_BYTES]).unwrap();
         }

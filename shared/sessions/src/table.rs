@@ -130,8 +130,9 @@ pub(crate) struct TableExtension<'a> {
     long_replies: Cow<'a, BTreeMap<u64, LongReply>>,
 }
 
-/// Every request looks up its session, so this is a hash map. Its order differs between engines, and so must
-/// never affect an outcome or a snapshot. Ids are positions in the log, which clients cannot choose.
+/// The open sessions by id. It is a hash map because every request needs a lookup. Its iteration order can differ
+/// between replicas, so iterate only through [`in_order_of_ids`]. A fast, unkeyed hash suffices, because a
+/// session's id is a log sequence number, which the client does not choose.
 type SessionsById = HashMap<u64, Session, FxBuildHasher>;
 
 fn in_order_of_ids<'a, S>(sessions: impl IntoIterator<Item = (&'a u64, S)>) -> BTreeMap<u64, S> {

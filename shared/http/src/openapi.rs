@@ -69,6 +69,10 @@ fn adapt_schemas(name: &str, part: &mut Value) {
     // Generated integers are signed, and have 32 bits by default. That is too few for an unsigned 32-bit
     // value. An integer named `status` is an HTTP status.
     if is_integer && name != "status" && part["maximum"].as_f64().is_none_or(|most| most > i32::MAX.into()) {
+        // The wider format must not promise values that the field cannot hold.
+        if part["format"] == "int32" && part["minimum"].is_number() && part["maximum"].is_null() {
+            part["maximum"] = u32::MAX.into();
+        }
         part["format"] = "int64".into();
     }
     match part {
@@ -168,5 +172,16 @@ mod tests {
             json!({ "oneOf": [named("Order"), { "type": "null" }], "x-internal": true })
         );
         assert_eq!(schemas["Order"].get("x-internal"), None);
+    }
+
+    #[test]
+    fn an_unsigned_integer_keeps_its_limit_in_the_wider_format() {
+        let integer = |format: &str| json!({ "type": "integer", "format": format, "minimum": 0 });
+        let schemas = json!({ "Seconds": integer("int32"), "Position": integer("int64") });
+        let document = for_generators(json!({ "components": { "schemas": schemas } }));
+        let schemas = &document["components"]["schemas"];
+        assert_eq!(schemas["Seconds"]["format"], "int64");
+        assert_eq!(schemas["Seconds"]["maximum"], u32::MAX);
+        assert_eq!(schemas["Position"], integer("int64"));
     }
 }

@@ -53,15 +53,15 @@ error_responses! {
         503 "no answer: repeat the request, with the same id";
 }
 
-/// Adds the errors that follow from an operation's key, query and body, unless the operation describes them
-/// itself. Then gives every error its body.
+/// Adds the errors that follow from an operation's key, query, headers and body, unless the operation describes
+/// them itself. Then gives every error its body.
 pub(super) fn complete(operation: &mut Operation) {
     let has_body = operation.request_body.is_some();
-    let has_query = operation.parameters.iter().flatten().any(is_in_query);
+    let has_fields = operation.parameters.iter().flatten().any(is_in_query_or_header);
     let implied = [
         Some(TooManyRequests::responses()),
         operation.security.is_some().then(Unauthorized::responses),
-        (has_body || has_query).then(Malformed::responses),
+        (has_body || has_fields).then(Malformed::responses),
         has_body.then(OfBody::responses),
     ];
     let responses = &mut operation.responses.responses;
@@ -76,6 +76,6 @@ pub(super) fn complete(operation: &mut Operation) {
     }
 }
 
-fn is_in_query(parameter: &RefOr<utoipa::openapi::path::Parameter>) -> bool {
-    matches!(parameter, RefOr::T(parameter) if parameter.parameter_in == ParameterIn::Query)
+fn is_in_query_or_header(parameter: &RefOr<utoipa::openapi::path::Parameter>) -> bool {
+    matches!(parameter, RefOr::T(parameter) if matches!(parameter.parameter_in, ParameterIn::Query | ParameterIn::Header))
 }

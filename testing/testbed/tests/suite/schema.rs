@@ -10,13 +10,12 @@ use testing::wait;
 
 /// A valid request can still violate a rule of the exchange, or exceed a limit of rate or size. A batch or bulk is answered though some of its
 /// requests are malformed. The schema does not say which operations of a group need ids, nor that an order needs
-/// `quantity` or `amount`. A read waits for a position that the log has
-/// not reached, and then answers 503. A poll takes positions of 64 bits, where the schema has 63. A random bookmark names an event that the
-/// node waits for, and a random trading day would keep every order from the engine.
+/// `quantity` or `amount`. A poll takes positions of 64 bits, where the schema has 63. A random bookmark names an event that the
+/// node waits for, and a random trading day would keep every order from the engine. The list of instruments ignores unknown parameters,
+/// as it has in every release.
 const RULES: &str = r#"
+hooks = "hooks.py"
 [parameters]
-"query.min_seq" = "1"
-"query.seq" = "1"
 "header.Lockstep-Bookmark" = "0000000000000000-0-0"
 "header.First-Attempt-Day" = "TODAY"
 [checks]
@@ -37,6 +36,22 @@ checks.positive_data_acceptance.enabled = false
 [[operations]]
 include-name = "POST /v1/wallet/groups"
 checks.positive_data_acceptance.enabled = false
+[[operations]]
+include-name = "GET /v1/marketdata/instruments"
+generation.allow-extra-parameters = false
+"#;
+
+/// A read waits for a position that the log has not reached, and then answers 503, so valid positions are replaced. A fixed value in
+/// [`RULES`] would also replace the invalid ones, whose rejection schemathesis still expects.
+const HOOKS: &str = r#"
+import re, schemathesis
+
+@schemathesis.hook
+def map_case(context, case):
+    for name in ("min_seq", "seq"):
+        if re.fullmatch("[0-9]{1,19}", str((case.query or {}).get(name))):
+            case.query[name] = "1"
+    return case
 "#;
 
 #[test]
@@ -55,6 +70,7 @@ fn the_web_node_conforms_to_the_schema_of_its_interface() {
     let home = tempfile::tempdir().unwrap();
     let rules = RULES.replace("TODAY", browser.get("/v1/time").header("trading-day").unwrap());
     std::fs::write(home.path().join("rules.toml"), rules).unwrap();
+    std::fs::write(home.path().join("hooks.py"), HOOKS).unwrap();
     let tested = Command::new("schemathesis")
         .current_dir(home.path())
         .args(["--config-file", "rules.toml", "run", &format!("http://{address}/v1/openapi.json")])

@@ -79,6 +79,8 @@ pub struct FailoverState {
     /// Time of the last check whether this engine must take over.
     checked_at: Nanos,
     ready: bool,
+    /// See [`FailoverState::has_been_ready`].
+    has_been_ready: bool,
     /// Whether execution cannot proceed, for example because the next command has made the engine panic
     /// before. A blocked engine is not ready.
     is_blocked: bool,
@@ -103,6 +105,7 @@ impl FailoverState {
             false_takeovers: 0,
             checked_at: Nanos(0),
             ready: false,
+            has_been_ready: false,
             is_blocked: false,
             ready_after: Seq(0),
         }
@@ -320,7 +323,7 @@ impl FailoverState {
 
     /// Marks the engine as not ready during a state rebuild, until it has executed frame `known`.
     pub fn reset(&mut self, known: Seq) {
-        (self.ready, self.ready_after) = (false, known);
+        (self.ready, self.has_been_ready, self.ready_after) = (false, false, known);
     }
 
     /// Sets whether execution is blocked, either by the check for commands that make engines panic or because
@@ -338,6 +341,7 @@ impl FailoverState {
         if ready {
             self.ready_after = Seq(0);
         }
+        self.has_been_ready = ready || self.has_been_ready && !self.is_blocked;
         std::mem::replace(&mut self.ready, ready) != ready
     }
 
@@ -345,5 +349,11 @@ impl FailoverState {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.ready
+    }
+
+    /// Whether the engine is ready, or has merely fallen behind since it was.
+    #[must_use]
+    pub fn has_been_ready(&self) -> bool {
+        self.has_been_ready
     }
 }

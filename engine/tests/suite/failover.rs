@@ -234,3 +234,20 @@ fn a_hot_engine_gets_time_for_a_command_that_paused_its_successor_too_but_not_fo
     });
     assert_eq!(taken_over, Some(300 + 3 * 300 + 10));
 }
+
+#[test]
+fn an_engine_that_falls_behind_has_still_been_ready_until_it_is_blocked_or_rebuilds() {
+    let mut behind = FailoverState::new(NODES[0], 0, TIMEOUTS);
+    assert!(!behind.has_been_ready());
+    behind.handle_progress(Seq(1), Seq(1));
+    behind.handle_progress(Seq(1), Seq(100_000));
+    assert!(!behind.is_ready() && behind.has_been_ready());
+
+    let (mut blocked, mut rebuilding) = (behind.clone(), behind);
+    blocked.set_blocked(true);
+    rebuilding.reset(Seq(100_000));
+    for mut engine in [blocked, rebuilding] {
+        engine.handle_progress(Seq(1), Seq(100_000));
+        assert!(!engine.has_been_ready());
+    }
+}

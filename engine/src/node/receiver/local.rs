@@ -27,11 +27,14 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
 
     /// Whether the readers in this process may take the engine's events. An engine that is not hot serves them
     /// only where a successor would publish: with `standby = "echo"`, and while no peer's digest differs.
+    ///
+    /// An engine that falls behind goes on serving. Its events are still right, and without them a reader would
+    /// have a gap that the network cannot repair under overload.
     pub(super) fn serves_process(&self) -> bool {
         let echoes = self.settings.standby == Standby::Echo && !self.divergence.comparison().is_disputed();
         self.is_local()
             && self.multicasts_on_request()
-            && self.failover.is_ready()
+            && self.failover.has_been_ready()
             && (self.failover.is_hot() || echoes)
     }
 

@@ -63,6 +63,11 @@ impl LocalTiming {
         Nanos(60 * self.lead.0)
     }
 
+    /// How long the network may take to deliver events that a slow local engine already has.
+    const fn longest_repair(self) -> Nanos {
+        Nanos(4 * self.lead.0)
+    }
+
     /// How long a local engine must keep up before a reader returns to it.
     const fn probation(self) -> Nanos {
         Nanos(20 * self.lead.0)

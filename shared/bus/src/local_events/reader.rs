@@ -206,6 +206,7 @@ impl<S: Subscription> EventReader<S> {
                 break offer;
             }
         };
+        let end = offer.as_ref().filter(|it| it.progress.session == session).map_or(0, |it| it.end);
         let health = match offer {
             Some(offer) if offer.is_next_gone => Err(Trouble::EventGone),
             Some(offer) if !offer.has_ended => {
@@ -216,25 +217,28 @@ impl<S: Subscription> EventReader<S> {
             }
             _ => Err(Trouble::NotServing),
         };
-        match health {
-            Err(trouble) => self.leave_local_engine(session, trouble),
-            Ok(()) if !is_source && self.watch.has_recovered(now) => self.join_local_engine(session),
-            Ok(()) => {}
+        if let Err(trouble) = health {
+            self.leave_local_engine(session, trouble);
+        }
+        if !is_source && self.watch.has_recovered(now) {
+            self.join_local_engine(session, "it keeps up");
+        } else if !is_source && self.watch.is_network_slower(now, next, end) {
+            self.join_local_engine(session, "it is ahead of the network");
         }
         self.local_events += next - first;
         usize::from(next > first || is_source != self.cursor.is_some())
     }
 
-    fn join_local_engine(&mut self, session: Session) {
+    fn join_local_engine(&mut self, session: Session, reason: &str) {
         let next = self.network.expected();
-        tracing::info!(event = next, "taking events from the engine of this process");
+        tracing::info!(event = next, "taking events from the engine of this process: {reason}");
         self.cursor = Some(Cursor { next, end: next, within: None });
         self.network.begin_session(session, BEYOND_ALL_EVENTS);
         self.set_wakeups(self.wakes);
     }
 
     fn leave_local_engine(&mut self, session: Session, trouble: Trouble) {
-        self.watch.handle_trouble();
+        self.watch.handle_trouble(trouble, self.cursor.is_some());
         let Some(Cursor { next, .. }) = self.cursor.take() else { return };
         tracing::info!(event = next, "taking events from the network: {trouble}");
         // An engine serves its process only where the multicast must be requested.

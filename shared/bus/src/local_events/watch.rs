@@ -4,7 +4,8 @@
 //! time, which is what clients notice, and so the limits hold at any rate of commands.
 //!
 //! The multicast costs every host CPU time, so leaving an engine under heavy load makes matters worse unless
-//! another engine is doing better. A reader therefore keeps an engine that is no slower than the others.
+//! another engine is doing better. A reader therefore keeps an engine that is no slower than the others, and
+//! returns to a slow one if the network turns out to be slower still.
 
 use super::LocalTiming;
 use wire::{Nanos, Seq};
@@ -48,11 +49,23 @@ pub(super) struct EngineWatch {
     unconfirmed: Option<(Seq, Nanos)>,
     /// Since when there has been no trouble.
     healthy_since: Option<Nanos>,
+    /// Whether the reader has left the engine for its speed, and has had no other trouble since.
+    is_merely_slow: bool,
+    /// While the engine is ahead of the network: one past its last event at some time, and that time.
+    ahead: Option<(u64, Nanos)>,
 }
 
 impl EngineWatch {
     pub(super) fn new(timing: LocalTiming) -> Self {
-        Self { timing, pursuit: None, furthest_reported: Seq(0), unconfirmed: None, healthy_since: None }
+        Self {
+            timing,
+            pursuit: None,
+            furthest_reported: Seq(0),
+            unconfirmed: None,
+            healthy_since: None,
+            is_merely_slow: false,
+            ahead: None,
+        }
     }
 
     /// Notes how far an engine has executed, according to its heartbeat.
@@ -123,9 +136,21 @@ impl EngineWatch {
         self.pursuit.map(|pursuit| pursuit.progressed_at.saturating_add(patience))
     }
 
-    /// Starts the engine's probation again.
-    pub(super) fn handle_trouble(&mut self) {
+    /// Starts the engine's probation again. `was_source` says whether the reader leaves the engine now.
+    pub(super) fn handle_trouble(&mut self, trouble: Trouble, was_source: bool) {
         (self.pursuit, self.healthy_since) = (None, None);
+        let is_slow = matches!(trouble, Trouble::Stalled | Trouble::FarBehind);
+        self.is_merely_slow = is_slow && (was_source || self.is_merely_slow);
+        self.ahead = self.ahead.filter(|_| !was_source);
+    }
+
+    /// Whether a reader that waits for event `next` from the network should return to its slow engine, which has
+    /// the events below `end`. Under overload, a gap is repaired more slowly than new events arise. The reader
+    /// would then fall behind what its engine holds, and could not return until the overload ends.
+    pub(super) fn is_network_slower(&mut self, now: Nanos, next: u64, end: u64) -> bool {
+        let unreached = self.ahead.filter(|(target, _)| next < *target);
+        self.ahead = (self.is_merely_slow && next < end).then_some(unreached.unwrap_or((end, now)));
+        self.ahead.is_some_and(|(_, since)| now.since(since) >= self.timing.longest_repair())
     }
 
     /// Whether the engine has kept up for long enough that a reader may return to it. Without this delay, each

@@ -206,3 +206,30 @@ fn a_burst_beyond_the_memory_for_local_events_comes_from_the_network() {
     host.run(1, usize::MAX);
     assert_eq!(host.tally(), (BURST, BURST));
 }
+
+#[test]
+fn a_reader_returns_to_a_slow_engine_that_is_ahead_of_the_network() {
+    let mut host = Host::joined();
+    // For a second, the log grows by 60 commands each millisecond. The engine trails by 100 ms, and the network
+    // repairs only 10 events each millisecond.
+    for millis in 1..=1_000_u64 {
+        host.committed = 60 * millis;
+        host.reader.handle_engine_heartbeat(Seq(host.committed));
+        host.reader.network_mut().end = host.taken + 11;
+        let executed = 60 * millis.saturating_sub(100);
+        host.execute(1, executed, executed);
+        host.run(1, usize::MAX);
+        assert!(host.taken + 60 * 25 >= executed, "at {millis} ms: {} of {executed}", host.taken);
+    }
+    assert!(host.reader.network().delivered > 0, "the reader has never left its engine");
+}
+
+#[test]
+fn a_reader_that_has_rejected_an_event_of_its_engine_gives_the_network_its_full_time() {
+    let mut host = Host::joined();
+    host.committed = 10;
+    host.execute(1, 10, 10);
+    host.reader.begin_session(session(1), 1);
+    host.run(99, usize::MAX);
+    assert_eq!(host.tally(), (0, 0));
+}

@@ -92,6 +92,15 @@ fn readers_leave_a_slow_engine() {
 }
 
 #[test]
+fn readers_return_to_a_slow_engine_if_the_network_is_slower() {
+    let faults = |engine| {
+        let freezes = (0..8).map(move |nth| planned(700 + 130 * nth, 30, InjectedFault::Freeze(engine)));
+        freezes.chain([planned(700, 1_100, InjectedFault::LossBurst(400))]).collect()
+    };
+    assert!(campaign(|seed| plan(seed, faults))("reader returned to a slow engine") > 0);
+}
+
+#[test]
 fn a_truncated_frame_reaches_no_reader_while_engines_speculate_for_another_host() {
     let faults = |engine| {
         vec![

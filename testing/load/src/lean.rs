@@ -29,6 +29,9 @@ const READ_BUFFER: usize = 128 << 10;
 /// Beyond so many unsent bytes, requests wait without being written, and still count from when they were due. Otherwise the cancels of an
 /// overloaded session would come so late that its bids fill the book.
 const MAX_UNSENT: usize = 256 << 10;
+/// A session's turn must be able to read the reports of all that it can send in one turn, which are about twice as long as the requests.
+/// Otherwise a session that is behind its schedule lets reports pile up, until the gateway logs it out as a slow reader.
+const READS_PER_TURN: usize = 4 * MAX_UNSENT / READ_BUFFER;
 /// A rate is followed in steps of at least this time. A request that is more than two steps late counts from when it was due.
 const STEP: Nanos = Nanos(100_000);
 /// With so many requests unanswered, a millisecond adds little to their latency, and longer steps leave the cores to the cluster.
@@ -355,8 +358,18 @@ impl Session {
         });
     }
 
-    /// Returns whether the socket may have more.
+    /// Takes the reports that have arrived, and returns whether the socket may have more.
     fn receive(&mut self, clock: Clock, finders: &Finders, outcome: &mut Outcome) -> anyhow::Result<bool> {
+        for _ in 0..READS_PER_TURN {
+            if !self.read_once(clock, finders, outcome)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the socket may have more.
+    fn read_once(&mut self, clock: Clock, finders: &Finders, outcome: &mut Outcome) -> anyhow::Result<bool> {
         self.connection.read()?;
         let (now, Connection { input, filled, .. }) = (clock.now(), &mut self.connection);
         let (has_more, mut at) = (*filled == input.len(), 0);

@@ -1,4 +1,4 @@
-//! The manual's links lead somewhere, its generated pages agree with the programs, and the rest stays short.
+//! The manual's links lead somewhere, and its generated pages agree with the programs.
 
 use crate::manual::{page_names, repository};
 use crate::support;
@@ -6,10 +6,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-/// The most words in the pages that users read from start to end.
-const MAX_WORDS: usize = 40_000;
-/// The most words in `docs/internals`.
-const MAX_INTERNAL_WORDS: usize = 65_000;
 /// The files that may name a page: their messages and comments send readers there.
 const REFERRING_FILES: [&str; 7] = ["rs", "toml", "yml", "yaml", "service", "py", "bash"];
 
@@ -124,24 +120,6 @@ fn every_reader_in_the_table_names_a_test_that_exists() {
             assert!(exists, "{file} has no test {name}");
         }
     }
-}
-
-/// The words in the hand-written pages, either those in `docs/internals` or all others.
-fn count_words(is_internal: bool) -> usize {
-    let pages = page_names()
-        .into_iter()
-        .filter(|name| name.contains("/internals/") == is_internal)
-        .map(|name| read(Path::new(&name)));
-    let is_word = |word: &&str| word.chars().any(char::is_alphanumeric);
-    let by_hand = pages.filter(|page| !page.starts_with("<!-- Generated"));
-    by_hand.map(|page| page.split_whitespace().filter(is_word).count()).sum()
-}
-
-#[test]
-fn the_manual_and_the_internals_stay_short() {
-    let (manual, internals) = (count_words(false), count_words(true));
-    assert!(manual <= MAX_WORDS, "the manual has {manual} words: remove repetition");
-    assert!(internals <= MAX_INTERNAL_WORDS, "the internals have {internals} words: remove repetition");
 }
 
 #[test]

@@ -86,8 +86,7 @@ pub trait Publication {
     fn set_muted(&mut self, muted: bool);
 
     /// Sets the cluster's active rules version, which determines the datagram features that every receiver is
-    /// known to support. From version 6, datagrams may be padded, bundled (several sent as one) and
-    /// encrypted.
+    /// known to support. From version 6, datagrams may be padded and bundled (several sent as one).
     fn set_rules(&mut self, _rules: Rules) {}
 
     /// Resends all frames from `number` on that are still retained.

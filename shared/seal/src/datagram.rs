@@ -93,16 +93,17 @@ pub struct DatagramSealer {
 }
 
 impl DatagramSealer {
-    /// Creates a sealer with an output buffer of `capacity` bytes.
+    /// Creates a sealer that only authenticates, for datagrams that hold nothing secret. Its output buffer has
+    /// `capacity` bytes.
     #[must_use]
     pub fn new(key: Key, sender: SenderId, capacity: usize) -> Self {
         Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(capacity), cipher: None }
     }
 
-    /// Switches from keyed BLAKE3 to AES-GCM encryption, which is faster for long datagrams. Receivers must
-    /// then use [`DatagramVerifier::open`]. Releases that predate encryption reject these datagrams.
-    pub fn use_cipher(&mut self) {
-        self.cipher.get_or_insert_with(|| SenderCipher::new(&self.key, self.sender));
+    /// Creates a sealer that also encrypts, with AES-GCM. Receivers must use [`DatagramVerifier::open`].
+    #[must_use]
+    pub fn encrypting(key: Key, sender: SenderId, capacity: usize) -> Self {
+        Self { cipher: Some(SenderCipher::new(&key, sender)), ..Self::new(key, sender, capacity) }
     }
 
     /// Returns the datagrams, end to end, each followed by its seal. The length of each grows by
@@ -110,8 +111,8 @@ impl DatagramSealer {
     pub fn seal<'d>(&mut self, now: Nanos, port: u16, datagrams: impl Iterator<Item = &'d [u8]>) -> &[u8] {
         if self.last > now.saturating_add(CLOCK_RESET_THRESHOLD) {
             (self.sender, self.last) = (self.sender.next(), Nanos(0));
-            if self.cipher.take().is_some() {
-                self.use_cipher();
+            if let Some(cipher) = &mut self.cipher {
+                *cipher = SenderCipher::new(&self.key, self.sender);
             }
         }
         self.sealed.clear();
@@ -328,9 +329,7 @@ mod tests {
     }
 
     fn encrypting(random: u64) -> DatagramSealer {
-        let mut sealer = sealer(random);
-        sealer.use_cipher();
-        sealer
+        DatagramSealer::encrypting(KEY, SenderId::new(random), 0)
     }
 
     /// Computed from `docs/internals/wire.md` with Python's `cryptography` and `blake3`.

@@ -1,8 +1,8 @@
 //! Authentication between nodes: a node accepts messages only from holders of the cluster key.
 //!
 //! - [`DatagramSealer`] appends an authentication trailer, the *seal*, to each datagram, and
-//!   [`DatagramVerifier`] verifies it. All datagrams are authenticated. Some are also encrypted, because
-//!   AES-GCM is faster than hashing them (see `cipher`).
+//!   [`DatagramVerifier`] verifies it. All datagrams are authenticated, and all but those of unicast
+//!   discovery are also encrypted (see `cipher`).
 //! - [`SecureChannel`] encrypts a TCP connection after a handshake in which both sides prove that they have
 //!   the key.
 //! - A [`Peer`] is a node to connect to. [`names`] lets its address track DNS changes.

@@ -88,9 +88,6 @@ behaviours! {
     pads_datagrams since 6;
     /// Nodes that share a thread bundle short datagrams into one. Earlier releases cannot read bundles.
     bundles_datagrams since 6;
-    /// If a cluster key is configured, stream datagrams use authenticated encryption, which earlier releases
-    /// do not support.
-    encrypts_streams since 6;
     /// When an auction chooses its price, a market order counts towards the quantity at every candidate
     /// price, but does not add a candidate price of its own. The reference price is also a candidate.
     market_orders_name_no_price since 6;

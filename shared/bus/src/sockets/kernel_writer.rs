@@ -1,5 +1,5 @@
 //! Sends batches of datagrams through the kernel, using GSO where available. If the cluster has a key, each
-//! datagram gets a seal (authentication trailer).
+//! datagram is encrypted, and gets a seal (authentication trailer).
 
 use crate::batch::{MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
 use crate::kernel_reader::system_time;
@@ -23,7 +23,7 @@ const _: () = assert!(MAX_SEALED_BATCH_BYTES <= crate::mold::MAX_UDP_PAYLOAD);
 pub(crate) struct KernelWriter {
     socket: Arc<UdpSocket>,
     state: Arc<UdpSocketState>,
-    /// Authenticates outgoing datagrams; `None` if the cluster has no key.
+    /// Encrypts and authenticates outgoing datagrams; `None` if the cluster has no key.
     sealer: Option<Box<DatagramSealer>>,
     /// On a network without multicast, the group's members, each of which is sent its own copy of a datagram.
     members: Option<Members>,
@@ -38,14 +38,9 @@ impl KernelWriter {
     ) -> Self {
         let sealer = key.map(|key| {
             let sender = SenderId::new(SmallRng::from_os_rng().random());
-            Box::new(DatagramSealer::new(key, sender, MAX_SEALED_BATCH_BYTES))
+            Box::new(DatagramSealer::encrypting(key, sender, MAX_SEALED_BATCH_BYTES))
         });
         Self { socket, state, sealer, members }
-    }
-
-    /// See [`DatagramSealer::use_cipher`].
-    pub(crate) fn use_cipher(&mut self) {
-        self.sealer.iter_mut().for_each(|sealer| sealer.use_cipher());
     }
 
     pub(crate) fn send(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {

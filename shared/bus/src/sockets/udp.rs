@@ -340,9 +340,6 @@ impl Socket for DatagramSocket {
         if rules.bundles_datagrams() {
             outbox::allow_bundles();
         }
-        if rules.encrypts_streams() {
-            lock(&self.writer).use_cipher();
-        }
     }
 
     fn set_published_group(&mut self, group: Option<SocketAddr>) {

@@ -69,7 +69,7 @@ fn a_replayed_datagram_is_not_received_again() {
     assert_eq!(receive_until(&mut receiver, b"I am here").len(), 1);
     assert_eq!(receive_until(&mut other, b"I am here").len(), 1);
     let sealed = as_on_the_network(&mut outsider);
-    assert!(sealed.starts_with(b"I am here") && sealed.len() > 9);
+    assert_eq!(sealed.len(), b"I am here".len() + seal::SEAL_LEN);
     for again in [&receiver, &other] {
         outsider.send_to(&sealed, SocketAddr::V4(again.local_addr())).unwrap();
     }
@@ -80,15 +80,12 @@ fn a_replayed_datagram_is_not_received_again() {
 }
 
 #[test]
-fn a_socket_encrypts_only_under_rules_that_no_earlier_release_runs() {
+fn a_socket_encrypts_from_its_first_datagram_on() {
     let key = Some(Key::new([7; 32]));
     let (mut receiver, mut outsider, mut member) = (socket(key), socket(None), socket(key));
-    for (rules, is_readable) in [(5, true), (6, false)] {
-        member.set_rules(wire::Rules(rules));
-        for to in [&receiver, &outsider] {
-            member.send_to(b"an order", SocketAddr::V4(to.local_addr())).unwrap();
-        }
-        assert_eq!(receive_until(&mut receiver, b"an order").len(), 1);
-        assert_eq!(as_on_the_network(&mut outsider).starts_with(b"an order"), is_readable, "rules {rules}");
+    for to in [&receiver, &outsider] {
+        member.send_to(b"an order", SocketAddr::V4(to.local_addr())).unwrap();
     }
+    assert_eq!(receive_until(&mut receiver, b"an order").len(), 1);
+    assert!(!as_on_the_network(&mut outsider).windows(8).any(|bytes| bytes == b"an order"));
 }

@@ -8,7 +8,6 @@ pub use exposure::print_exposure;
 use authentication::credentials::CredentialStore;
 use cluster::Schema;
 use node::Configuration;
-use node::configuration::Durability;
 use std::io::Write;
 use std::path::PathBuf;
 use wire::Nanos;
@@ -65,13 +64,6 @@ fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::i
             out,
             "warning: fix.credentials has {count} chosen passwords. A gateway checks about ten of them a second, so after a failover \
              those clients wait for each other. Passwords from `credential --random` take about a millisecond"
-        )?;
-    }
-    if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {
-        writeln!(
-            out,
-            "warning: log.durability is \"written\": unclean reboots of a majority of the loggers stop the cluster, and can lose acknowledged \
-             requests. \"synced\" prevents that"
         )?;
     }
     Ok(())

@@ -244,20 +244,9 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
     let is_for_development = shape == Shape::Development && hosts.is_empty();
     for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
         write!(text, "\n{section}\n{keys}")?;
-        if *section == "[log]" {
-            writeln!(
-                text,
-                "durability = \"synced\" # survives a crash of the machine; \"written\" is faster, and then needs `lockstep recover`"
-            )?;
-        }
     }
     if !is_for_development {
-        writeln!(
-            text,
-            "\n[log]\n# \"synced\": each request waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts.\n\
-             # \"written\" is faster by that sync, but unclean reboots of a majority stop the cluster until an operator accepts a possible loss.\n\
-             durability = \"synced\""
-        )?;
+        writeln!(text, "\n[log]")?;
     }
     text += cluster.sections;
     if cluster.has_tls {

@@ -229,8 +229,9 @@ section! {
 section! {
     /// `[log]`
     Log {
-        /// Loggers acknowledge a frame once it is `"written"` to the page cache, or `"synced"` to the disk.
-        durability: Durability = "written",
+        /// Loggers acknowledge a frame once it is `"synced"` to the disk. With `"written"`, they do so once it
+        /// is in the page cache, which is faster, but a power cut can then lose acknowledged requests.
+        durability: Durability = "synced",
         /// The size of a log file, a multiple of 4KiB. It is allocated in full.
         segment: Size = "64MiB",
         /// Interval of each logger's background syncs. Loggers take turns.

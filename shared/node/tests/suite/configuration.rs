@@ -189,7 +189,7 @@ fn one_entry_with_a_count_defines_many_sessions_with_the_same_limits() {
 #[test]
 fn missing_keys_have_the_documented_defaults() {
     let cluster = parse(&default_text()).unwrap();
-    assert_eq!(cluster.log.durability, Durability::Written);
+    assert_eq!(cluster.log.durability, Durability::Synced);
     assert_eq!((cluster.rings.uncommitted, cluster.rings.reorder), (4_096, 8_192));
     let millis = |ns: wire::Nanos| ns.0 / 1_000_000;
     let timing = cluster.timing;
@@ -427,8 +427,8 @@ fn new_orders_are_halted_while_engines_differ_unless_follow_is_configured() {
 
 #[test]
 fn durability_is_either_written_or_synced() {
-    let cluster = with("[log]\ndurability = \"synced\"\n").unwrap();
-    assert_eq!(cluster.log.durability, Durability::Synced);
+    let cluster = with("[log]\ndurability = \"written\"\n").unwrap();
+    assert_eq!(cluster.log.durability, Durability::Written);
     let error = with("[log]\ndurability = \"hoped\"\n").unwrap_err();
     assert!(error.contains("unknown variant `hoped`, expected `written` or `synced`"), "{error}");
 }

@@ -322,7 +322,7 @@ fn measure(shape: Shape, kills: usize, shutdown: &Shutdown) -> anyhow::Result<Ve
         webs: WEBS,
         sessions: 1,
         gateways: 2,
-        more: format!("[log]\ndurability = \"synced\"\n{NO_RATE_LIMITS}{}", sessions()),
+        more: format!("[log]\n{NO_RATE_LIMITS}{}", sessions()),
         ..LocalPlan::of(shape)
     };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;

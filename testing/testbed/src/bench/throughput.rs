@@ -73,7 +73,7 @@ pub struct ThroughputArgs {
     /// With a cluster key and datagrams of 1,472 bytes, as between real hosts.
     #[arg(long)]
     keyed: bool,
-    /// With `durability = "synced"`. Together with --keyed that is what `lockstep init` writes for real hosts. The baseline does not sync.
+    /// Has no effect: loggers always sync before they acknowledge. The baseline does not sync.
     #[arg(long)]
     synced: bool,
     /// Leave out the baseline. It repairs no lost datagram, so it does not survive an overload.
@@ -200,8 +200,9 @@ fn with_cluster<R>(
         write!(file, "{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())?;
         plan.network = "key = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
     }
-    // Without the section a cluster for development would have short segments.
-    plan.more += if args.synced { "[log]\ndurability = \"synced\"\n" } else { "[log]\n" };
+    // Without the section, a cluster for development would have short segments. The key is for `--binaries`,
+    // since release 0.6.0 has another default.
+    plan.more += "[log]\ndurability = \"synced\"\n";
     if args.pinned {
         ensure!(args.shape == Shape::Development, "--pinned needs --shape development");
         plan.pins = CORE_ROLES.map(|role| (format!("{role}-1"), 1)).into();

@@ -138,7 +138,7 @@ fn past_balances(wallets: &Wallets, args: WalletArgs) -> anyhow::Result<f64> {
 }
 
 fn plan() -> LocalPlan {
-    let more = format!("[log]\ndurability = \"synced\"\n{RINGS}{NO_RATE_LIMITS}");
+    let more = format!("[log]\n{RINGS}{NO_RATE_LIMITS}");
     LocalPlan { webs: 1, sessions: 1, more, ..LocalPlan::of(Shape::ThreeHosts) }
 }
 

@@ -31,7 +31,7 @@ pub(super) fn run(
     let mut kills: Vec<Role> = (0..times).flat_map(|_| ROLES).collect();
     kills.shuffle(&mut SmallRng::seed_from_u64(seed));
     writeln!(out, "wallet: two clusters, {} rounds, {CLIENTS} clients over HTTP, seed {seed}", kills.len())?;
-    let more = format!("{}\n[log]\ndurability = \"synced\"\n{NO_RATE_LIMITS}", plan.more);
+    let more = format!("{}\n[log]\n{NO_RATE_LIMITS}", plan.more);
     let (plan, binaries) = (LocalPlan { webs: 1, more, ..plan }, binaries_beside_this_one()?);
     let mut clusters = wallet::start_clusters(&plan, &CLUSTER_NAMES[..2], (&binaries, directory), shutdown)?;
     let trial = WalletTrial { accounts: ACCOUNTS, clients: CLIENTS, seed, kills };

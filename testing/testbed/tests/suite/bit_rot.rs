@@ -3,7 +3,7 @@
 use crate::support::hosts::{Hosts, flip};
 use testing::wait;
 
-const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\ndurability = \"synced\"\n";
+const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
 
 fn with_history() -> (Hosts, Vec<String>) {
     let mut hosts = Hosts::new(3, SMALL_SEGMENTS);

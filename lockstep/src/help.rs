@@ -19,6 +19,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Run",
         &[
             "node",
+            "found",
             "add-hosts",
             "remove-host",
             "payments",
@@ -27,6 +28,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "promote",
             "drain",
             "return",
+            "certificates",
             "credential",
             "operator",
         ],

@@ -11,8 +11,8 @@ mod role_command;
 use application::TheExchange;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cluster_console::{
-    backup, check, credential, disk, health, host, loggers, quarantine, recover, remove_host, replay, status,
-    up, with_environment,
+    backup, check, credential, disk, found, health, host, loggers, quarantine, recover, remove_host, replay,
+    status, up, with_environment,
 };
 use commands::{configuration, copy_ids, gateway, init, operator};
 use launcher::stdout;
@@ -66,12 +66,18 @@ enum Command {
     Crowd(testbed::clients::idle::IdleClientsArgs),
     /// Writes a commented configuration: an exchange or a wallet, for development or for several hosts.
     Init(init::InitArgs),
+    /// Lets a new cluster begin. Run it once, on one host. It refuses if the cluster has a log, a backup or an
+    /// archive.
+    Found(found::FoundArgs),
+    /// Writes or renews the certificate of the gateways and web nodes, and at first an authority that signs it.
+    Certificates(cluster_console::init::CertificatesArgs),
     /// Adds hosts to a configuration, growing the cluster from one host to three, or from three to five.
     AddHosts(cluster_console::init::AddHostsArgs),
     /// Shrinks a cluster from five hosts to three. Each host is removed from the voters in turn, and then
     /// from the configuration.
     RemoveHost(remove_host::RemoveHostArgs),
-    /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development.
+    /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development. It
+    /// founds a cluster that has never run here.
     Up(up::UpArgs),
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
     Node(host::HostArgs),
@@ -97,7 +103,7 @@ enum Command {
     Health(health::HealthArgs),
     /// Shows the next steps of the trading calendar.
     Calendar(configuration::CalendarArgs),
-    /// Compares the configuration with the running cluster's log, and shows conflicts and new entries. With
+    /// Lists what nodes would refuse in the configuration. Then compares it with the running cluster's log, and shows conflicts and new entries. With
     /// --network, tests the network instead.
     Check(check::CheckArgs),
     /// Recovers from a total outage in which voters lost data. Shows the surviving logs and what may be lost,
@@ -205,6 +211,8 @@ fn run(command: Command) -> ExitCode {
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),
+        Command::Found(args) => args.run(schema, &mut stdout()),
+        Command::Certificates(args) => args.run(schema, &mut stdout()),
         Command::AddHosts(args) => args.run(schema),
         Command::RemoveHost(args) => args.run(schema),
         Command::Health(args) => health::health(&args),

@@ -49,6 +49,7 @@ def fetch(lockstep):
         # The usual ports are left to clusters that start at the same time.
         text = re.sub(r"127\.0\.0\.1:\d+", lambda _: free_address(), (folder / "cluster.toml").read_text())
         (folder / "cluster.toml").write_text(text)
+        subprocess.run([lockstep, "found"], cwd=folder, env={}, check=True, capture_output=True)
         api, admin = (capture(rf'^{key} = "(.*?)"', text, re.M) for key in ["api", "admin"])
         shop, nowhere = free_address(), f"http://{free_address()}"
         (folder / "payments.toml").write_text(

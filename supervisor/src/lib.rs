@@ -32,6 +32,7 @@
 #![forbid(unsafe_code)]
 
 mod denials;
+mod founding;
 mod instructions;
 mod node;
 mod notes;

@@ -3,6 +3,7 @@
 
 use crate::InstructionVerifier;
 use crate::denials::Denials;
+use crate::founding::Founding;
 use crate::notes::AuditNotes;
 use anyhow::Context;
 use bus::Transport;
@@ -21,6 +22,10 @@ use wire::{Digest, Nanos, NodeId, Position, Rules, Seq};
 /// The supervisors' Raft leader reports a health problem once it has been cut off from a majority of the
 /// loggers for this long. By then it has already tried to transfer leadership.
 const DEAFNESS_REPORTED_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
+
+/// The restore comes first, because founding a cluster that has lost its data would repeat its opening balances.
+const NOT_FOUNDED: &str = "all loggers are empty, so the cluster does not begin. If it has run before, mount its disks or correct \
+    cluster.data; if its data is lost, stop all nodes and run `lockstep restore`. Only if it is new, run `lockstep found` on one host";
 
 /// Lists the configured nodes by role. The engine configured as hot is sorted first. That order only breaks
 /// ties: when choosing a hot engine, supervisors prefer the one beside the leading sequencer.
@@ -85,6 +90,7 @@ pub struct SupervisorNode<T: Transport, L> {
     verifier: InstructionVerifier,
     pub(crate) denials: Denials,
     notes: AuditNotes,
+    founding: Founding,
     received: u64,
     applied: u64,
     decisions: LeadershipHistory,
@@ -111,6 +117,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             verifier,
             denials: Denials::new(),
             notes: AuditNotes::default(),
+            founding: Founding::default(),
             received: 0,
             applied: 0,
             decisions: LeadershipHistory::default(),
@@ -146,9 +153,14 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.core.set_restored_at(last);
     }
 
-    /// See [`Supervisor::set_may_begin_log`].
-    pub fn set_may_begin_log(&mut self, may_begin_log: bool) {
-        self.core.set_may_begin_log(may_begin_log);
+    /// Sets whether this supervisor's host has an operator's order to found the cluster.
+    pub fn set_founding_order(&mut self, is_given: bool) {
+        self.founding.is_ordered_here = is_given;
+    }
+
+    /// Sets why this supervisor's last scheduled backup has failed, for its status.
+    pub fn set_backup_failure(&mut self, reason: Option<&str>) {
+        self.ports.status_publisher.set_backup_failure(reason);
     }
 
     /// A message for operators that describes this supervisor's current problem, if it has one.
@@ -185,7 +197,14 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         }
     }
 
-    fn find_problem(&self, is_deaf: bool, voters: &Voters) -> Option<String> {
+    fn may_begin_log(&self, now: Nanos) -> bool {
+        self.founding.is_ordered(now, self.ports.status_publisher.interval())
+    }
+
+    fn find_problem(&self, now: Nanos, is_deaf: bool, voters: &Voters) -> Option<String> {
+        if self.core.is_about_to_begin_log(now) && !self.may_begin_log(now) {
+            return Some(NOT_FOUNDED.to_owned());
+        }
         if is_deaf && self.ports.log.may_propose() && !voters.loggers.is_empty() {
             let problem = "no supervisor hears a majority of the loggers: start them, see why they have ended, or let UDP pass between the hosts (`lockstep status --network`)";
             return Some(problem.to_owned());
@@ -305,7 +324,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
 
 impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let Self { ports, core, verifier, denials, notes, received, active_rules, .. } = self;
+        let Self { ports, core, verifier, denials, notes, founding, received, active_rules, .. } = self;
         let (mut rejections, known_rules) = (Vec::new(), active_rules.len());
         let cluster_time = ports.control.cluster_time();
         core.set_clock_offset(cluster_time);
@@ -325,6 +344,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                             Err((id, why)) => rejections.push((signed, id, why)),
                         }
                     }
+                    Message::Founding => founding.handle_announcement(now),
                     Message::AcceptsAuditNotes => notes.handle_invitation(),
                     Message::AcceptsOperatorNotes => notes.accept_operator_notes(),
                     Message::ActiveRules(rules) => _ = active_rules.insert(from, rules),
@@ -346,15 +366,22 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
         }
         let (hearing, lasted) = self.core.poll_hearing(now);
         self.ports.log.set_hearing(hearing);
+        self.core.set_may_begin_log(self.may_begin_log(now));
         work += self.decide(now);
         let is_status_due = self.ports.status_publisher.is_due(now);
         if is_status_due || self.active_rules.len() > known_rules {
             self.confirm_rules();
         }
         if is_status_due {
+            if self.founding.is_ordered_here && self.core.awaits_cold_start() {
+                self.ports.control.send(Message::Founding);
+            }
             let voters = self.voters();
-            self.problem =
-                self.find_problem(hearing == Hearing::Minority && lasted >= DEAFNESS_REPORTED_AFTER, &voters);
+            self.problem = self.find_problem(
+                now,
+                hearing == Hearing::Minority && lasted >= DEAFNESS_REPORTED_AFTER,
+                &voters,
+            );
             self.ports.status_publisher.set_voters(voters);
             let account = self.account();
             self.ports.status_publisher.publish(now, account);

@@ -5,7 +5,7 @@ use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::configuration::Operators;
-use ::node::{Duty, Metrics, Service, Started, StatusPublisher, StreamPosition, Waker};
+use ::node::{Duty, FoundingOrder, Metrics, Service, Started, StatusPublisher, StreamPosition, Waker};
 use anyhow::Context;
 use backup::{Lineage, Schedule, Waiver};
 use bus::Multicast;
@@ -21,6 +21,9 @@ use wire::{Nanos, NodeId, Position};
 const ELECTION_SPREAD: u32 = 2;
 /// How many heartbeats Raft's leader sends within the shortest election timeout.
 const HEARTBEATS_PER_ELECTION: u32 = 5;
+
+/// How often a supervisor without a log looks for the order to found the cluster.
+const ORDER_INTERVAL: Nanos = Nanos::from_millis(100);
 
 const SHUT_OUT: &str = "a restore or a recovery lies between this supervisor's data and that of the majority, which shuts it out. To make \
     this host a member again, stop it, move everything out of its data directory, and start it. It then copies what it needs from the \
@@ -48,6 +51,10 @@ struct SupervisorService {
     waker: Arc<OnceLock<Waker>>,
     _tcp_probe: TcpProbe,
     backups: Option<Schedule>,
+    founding_order: FoundingOrder,
+    /// Whether the order was there at the last look.
+    has_founding_order: bool,
+    look_for_order_at: Nanos,
     operators: LiveOperators,
     /// The names of all supervisors, for messages.
     names: BTreeMap<NodeId, String>,
@@ -98,12 +105,6 @@ impl SupervisorService {
             status_publisher: StatusPublisher::open(configuration, node)?,
         };
         let operators = LiveOperators::watch(configuration, node)?;
-        if operators.current().is_open() {
-            tracing::warn!(
-                "no [[operator]] is configured: anyone who can reach the control group can give any operator's command. This \
-                 cluster trusts its network"
-            );
-        }
         let verifier = InstructionVerifier::new(
             configuration.schema(),
             configuration.cluster_id(),
@@ -121,6 +122,9 @@ impl SupervisorService {
             waker,
             _tcp_probe,
             backups,
+            founding_order: FoundingOrder::of(configuration),
+            has_founding_order: false,
+            look_for_order_at: Nanos(0),
             operators,
             names: configuration
                 .nodes_of(Role::Supervisor)
@@ -128,6 +132,21 @@ impl SupervisorService {
                 .collect(),
             problem: None,
         })
+    }
+
+    /// Looks for the order while the cluster has no log, and removes it once it has one. A cluster that serves
+    /// clients therefore never waits for this file.
+    fn follow_founding_order(&mut self, now: Nanos) -> anyhow::Result<()> {
+        if !self.node.core().awaits_cold_start() {
+            if std::mem::take(&mut self.has_founding_order) {
+                self.founding_order.remove()?;
+            }
+        } else if now >= self.look_for_order_at {
+            self.look_for_order_at = now.saturating_add(ORDER_INTERVAL);
+            self.has_founding_order = self.founding_order.is_given();
+        }
+        self.node.set_founding_order(self.has_founding_order);
+        Ok(())
     }
 
     fn problem_of_log(&self) -> Option<String> {
@@ -157,7 +176,7 @@ impl SupervisorService {
     }
 
     fn report_problem(&mut self) {
-        let own = self.problem_of_log().or_else(|| self.backups.as_ref()?.problem());
+        let own = self.problem_of_log();
         let problem = own.as_deref().or(self.node.problem());
         if problem != self.problem.as_deref() {
             problem.inspect(|problem| tracing::error!("{problem}"));
@@ -199,9 +218,9 @@ impl Duty for SupervisorService {
         // apply all records of earlier leaders, so the list of removed nodes that is read afterwards is
         // complete.
         let leads = self.node.log().is_leader();
-        if let Some(backups) = &mut self.backups {
-            let may_begin_log = backups.poll_new_log(now, self.node.core())?;
-            self.node.set_may_begin_log(may_begin_log);
+        self.follow_founding_order(now)?;
+        if let Some(failure) = self.backups.as_ref().and_then(Schedule::poll_outcome) {
+            self.node.set_backup_failure(failure.as_deref());
         }
         let work = self.node.do_work(now)?;
         let (log, core) = (self.node.log(), self.node.core());

@@ -39,6 +39,6 @@ install_release() {
     check_out_release
     (cd "$files" && LOCKSTEP=lockstep setpriv --reuid "$user" --regid 65532 --clear-groups ./init anna)
     kube apply -f kubernetes/namespace.yaml
-    kube create secret generic cluster --from-file cluster.key --from-file cluster.credentials
+    kube create secret generic cluster --from-file cluster.key --from-file cluster.credentials --from-file cluster.exceptions.toml
     kube apply -k .
 }

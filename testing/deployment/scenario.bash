@@ -29,7 +29,7 @@ if [[ -z ${work:-} ]]; then
 fi
 
 mkdir "$work"/{layers,disks,backup,logs,pids,home}
-# What people carry from host to host: the operator's key, and the clients' passwords.
+# What people carry from host to host: the operator's key, the clients' passwords, and the authority's certificate and key.
 home=$work/home
 mount -t tmpfs layers "$work/layers"
 
@@ -75,6 +75,7 @@ follow() {
 start_client() {
     client=("$@")
     [[ ! -d $home/cluster.passwords ]] || client+=(--password-file "$home/cluster.passwords/CLIENT1")
+    [[ ! -e $home/ca.pem ]] || client+=(--ca "$home/ca.pem")
     rm -f "$work/stop"
     touch "$work/acknowledged"
     (

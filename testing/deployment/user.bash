@@ -51,7 +51,7 @@ fails_with() {
 
 # Copies today's deploy/ for the user, over any earlier files, as `git pull` would.
 check_out() {
-    tar -C "$repository" -c --exclude={.env,config,containers/prometheus.yml,"containers/cluster.*"} deploy |
+    tar -C "$repository" -c --exclude={.env,ca-key.pem,config,containers/prometheus.yml,"containers/cluster.*"} deploy |
         tar -C "$home" -x --no-same-owner
     chown -R -h --from 0 "$user:$user" "$home/deploy"
 }
@@ -63,5 +63,13 @@ check_out_release() {
     version=$(sed -n 's/^  image: lockstep://p' "$files/compose.yaml")
     tar -C "$files" -xzf "$here/samples/containers-0.4.0.tar.gz"
     sed -i "s/0\.4\.0/$version/" "$files"/{compose,kustomization,kubernetes/restore}.yaml
+    # That release's `init` always wrote the example market, and no TLS, for which today's nodes need an exception.
+    sed -i 's/ --secure / --example&/' "$files/init"
+    cat >> "$files/init" << 'END'
+sed -i 's/^fix_tls/fix/; /^\[fix.tls\]/,/^key/d' cluster.toml
+rm ./*.pem
+echo "allow_unencrypted_logons = true" > cluster.exceptions.toml
+END
+    sed -i 's|\*credentials, |&"./cluster.exceptions.toml:/etc/lockstep/cluster.exceptions.toml:ro", |' "$files/compose.yaml"
     chown -R "$user:$user" "$home/deploy"
 }

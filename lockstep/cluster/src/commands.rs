@@ -7,8 +7,8 @@ use cluster::AdminCommand;
 use cluster_console::operator::{ApproveArgs, KeyArgs, NodeCommand};
 use cluster_console::replay::{ReplayArgs, Replayed};
 use cluster_console::{
-    Application, backup, check, credential, disk, health, host, loggers, quarantine, recover, remove_host,
-    status, up,
+    Application, backup, check, credential, disk, found, health, host, loggers, quarantine, recover,
+    remove_host, status, up,
 };
 use launcher::stdout;
 use sessions::{Service, ServiceMachine, schema_of};
@@ -24,6 +24,11 @@ use wire::extra::ResetTime;
 enum Command {
     /// Writes the configuration of a new cluster.
     Init(crate::init::InitArgs),
+    /// Lets a new cluster begin. Run it once, on one host. It refuses if the cluster has a log, a backup or an
+    /// archive.
+    Found(found::FoundArgs),
+    /// Writes or renews the certificate of the gateways, and at first an authority that signs it.
+    Certificates(cluster_console::init::CertificatesArgs),
     /// Adds hosts to a configuration, growing the cluster from one host to three, or from three to five.
     AddHosts(cluster_console::init::AddHostsArgs),
     /// Shrinks a cluster from five hosts to three. Each host is removed from the voters in turn, and then
@@ -105,7 +110,7 @@ pub fn main<S: Service>() -> ExitCode {
     })
 }
 
-/// The last step of the `check` command: prints the security warnings and declares the configuration valid.
+/// The last step of the `check` command: prints a shortage of operators, and declares the configuration valid.
 /// The cluster need not be running, because a service's log, unlike the exchange's, holds no definitions that
 /// the configuration could contradict.
 fn conclude_check(configuration: &node::Configuration) -> anyhow::Result<()> {
@@ -113,7 +118,6 @@ fn conclude_check(configuration: &node::Configuration) -> anyhow::Result<()> {
     if let Some(shortage) = configuration.operators.shortage() {
         writeln!(out, "warning: {shortage}")?;
     }
-    check::print_exposure(configuration, Vec::new(), &mut out)?;
     Ok(writeln!(out, "{} is valid", configuration.path.display())?)
 }
 
@@ -128,6 +132,8 @@ fn run(application: &'static dyn Application, replay: fn(&ReplayArgs) -> anyhow:
     let command = command.unwrap_or_else(|error| error.exit());
     let result = match &command {
         Command::Init(args) => args.run(schema),
+        Command::Found(args) => args.run(schema, &mut stdout()),
+        Command::Certificates(args) => args.run(schema, &mut stdout()),
         Command::AddHosts(args) => args.run(schema),
         Command::RemoveHost(args) => args.run(schema),
         Command::Check(args) => args.run(schema, conclude_check),

@@ -3,8 +3,8 @@
 use cluster::Schema;
 use cluster_console::init::ports::PortChooser;
 use cluster_console::init::secure::{Secrets, SecureArgs};
-use cluster_console::init::{self, Layout, LayoutArgs, callers, count, prometheus, start_command};
-use cluster_console::{check, credential, program_name};
+use cluster_console::init::{self, Layout, LayoutArgs, callers, count};
+use cluster_console::{credential, program_name};
 use node::Configuration;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,9 @@ pub(crate) struct InitArgs {
     layout: LayoutArgs,
     #[command(flatten)]
     secure: SecureArgs,
-    /// The callers that get a password, as in alice,bob. They connect over TLS.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "client", value_parser = credential::caller_name, requires = "secure")]
+    /// The callers that get a password, as in alice,bob; by default one called client. They connect over TLS.
+    /// It implies --secure.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = credential::caller_name)]
     callers: Vec<String>,
     /// The file to write. It must not exist.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
@@ -25,7 +26,13 @@ pub(crate) struct InitArgs {
 
 impl InitArgs {
     pub(crate) fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        let secrets = self.secure.begin(&self.config, schema.name(), &callers::files(&self.config))?;
+        let (secure, callers) = if self.callers.is_empty() {
+            (self.secure.clone(), vec!["client".to_owned()])
+        } else {
+            (self.secure.required(), self.callers.clone())
+        };
+        let secrets =
+            secure.begin(&self.layout, &self.config, schema.name(), &callers::file(&self.config))?;
         let configuration = write(schema, &self.layout, self.layout.data(), &self.config, secrets.as_ref())
             .inspect_err(|_| secrets.iter().for_each(Secrets::discard))?;
         let (mut out, file, program) = (launcher::stdout(), self.config.display(), program_name());
@@ -37,18 +44,12 @@ impl InitArgs {
             count(processes.len(), "process")
         )?;
         if let Some(secrets) = &secrets {
-            callers::write(secrets, &configuration, &self.callers, &mut out)?;
+            callers::write(secrets, &configuration, &callers, &mut out)?;
         }
-        check::print_exposure(&configuration, Vec::new(), &mut out)?;
         if self.layout.hosts.is_empty() {
             return Ok(writeln!(out, "start them with: {program} up --config {file}")?);
         }
-        writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
-        writeln!(out, "copy {file} to every host, and start there:")?;
-        for (process, host) in processes.iter().zip(&self.layout.hosts) {
-            writeln!(out, "  {host}: {}", start_command(&configuration, process))?;
-        }
-        Ok(())
+        init::print_next_steps(&configuration, &self.layout.hosts, &mut out)
     }
 }
 
@@ -60,19 +61,8 @@ pub(crate) fn write(
     secrets: Option<&Secrets>,
 ) -> anyhow::Result<Configuration> {
     let &LayoutArgs { shape, ref hosts, transport } = args;
-    let name = format!("cluster-{:08x}", rand::random::<u32>());
-    let layout = Layout {
-        application: schema.name(),
-        name: secrets.map_or(name.as_str(), |secrets| &secrets.name),
-        shape,
-        hosts,
-        transport,
-        data,
-        network_key: secrets.map(|secrets| &*secrets.network_key),
-        sections: secrets.map_or("", |secrets| &secrets.sections),
-        has_tls: secrets.is_some(),
-        web_keys: None,
-    };
+    let layout =
+        Layout { application: schema.name(), shape, hosts, transport, data, secrets, web_keys: None };
     let text = init::text(layout, PortChooser::of(hosts))?;
     let configuration = Configuration::parse_for(schema, path, &text)?;
     init::create(path, &text)?;

@@ -1,16 +1,16 @@
-//! Security warnings about a configuration, printed by `lockstep init` and `lockstep check`.
+//! Warnings about the operators' keys and permissions, printed by `lockstep check`.
 
 use cluster::OperatorPermission::{Market, Members, Money};
 use node::Configuration;
 use node::configuration::Operators;
 use std::io::{self, Write};
 
-/// Prints one line for each security gap in the configuration.
+/// Prints one line for each gap in the operators' permissions.
 pub(crate) fn print(configuration: &Configuration, out: &mut impl Write) -> io::Result<()> {
     if let Some(shortage) = configuration.operators.shortage() {
         writeln!(out, "warning: {shortage}")?;
     }
-    cluster_console::check::print_exposure(configuration, to_operators(&configuration.operators), out)
+    to_operators(&configuration.operators).iter().try_for_each(|gap| writeln!(out, "open: {gap}"))
 }
 
 fn to_operators(Operators { entries, two }: &Operators) -> Vec<String> {

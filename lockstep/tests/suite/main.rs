@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod alerts;
+mod init;
 mod log;
 mod orderly_market;
 mod replay;

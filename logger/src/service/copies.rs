@@ -1,7 +1,7 @@
 //! Locates other copies of a logger's journals, at peer loggers and in the archive, and repairs damage from
 //! them.
 
-use archive::{HistoryClient, PeerSource};
+use archive::PeerSource;
 use cluster::Role;
 use journal::repair::{DirectorySource, RecordSource, RepairError};
 use journal::{Damage, Expected, JournalError, Options, Stream};
@@ -12,7 +12,6 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How often a starting logger retries its peers. It logs a message once every `ATTEMPTS_PER_MESSAGE`
 /// attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -137,39 +136,6 @@ impl RepairSources {
         }
         self.damaged.set(0);
         Ok(false)
-    }
-
-    /// Keeps a cluster from starting empty when its archive shows that it has history. If the archive has
-    /// frames, a logger with an empty log blocks here until some peer reports that it has history, from which
-    /// this logger can catch up. While it blocks, no new, empty cluster can start, because the first epoch
-    /// needs every logger.
-    pub(super) fn await_history(&self, shutdown: &Shutdown) -> anyhow::Result<()> {
-        let Some(archived) = self.archived(Stream::Frames).pop() else { return Ok(()) };
-        let has_history = |peer: &Peer| {
-            HistoryClient::connect(*peer, CONNECT_TIMEOUT).is_ok_and(|mut client| {
-                client.last_synced_event().is_ok_and(|last| last.0 > 0)
-                    || client.list_snapshots().is_ok_and(|snapshots| !snapshots.is_empty())
-            })
-        };
-        let text = format!(
-            "this log is empty, no other logger has shown a history, and {} has one of this cluster. Mount the data's disk, start the \
-             other loggers, or use `lockstep restore`. For a new exchange, move that archive away",
-            archived.display()
-        );
-        if self.peers.is_empty() {
-            return Err(node::ConfigurationConflict(text).into());
-        }
-        for attempt in 1_u64.. {
-            if self.peers.iter().any(has_history) {
-                break;
-            }
-            anyhow::ensure!(!shutdown.requested(), text);
-            if attempt % ATTEMPTS_PER_MESSAGE == 4 {
-                tracing::error!("{text}");
-            }
-            std::thread::park_timeout(RETRY_INTERVAL);
-        }
-        Ok(())
     }
 }
 

@@ -69,9 +69,6 @@ pub(super) fn open(
         Unsynced::Intact
     };
     let loggers = copies.peers.clone();
-    if frames.next() == 1 {
-        copies.await_history(&started.shutdown)?;
-    }
     if promise_store.load().context("cannot read the promise")?.incarnation == Incarnation(0) {
         let stop = || started.shutdown.requested();
         crate::catch_up(&mut frames, &loggers, &stop)?;

@@ -2,7 +2,7 @@
 //! at a limited rate, and repairs damage from other copies. Files that readers have reported as damaged are
 //! checked first.
 
-use super::copies::{CONNECT_TIMEOUT, RepairSources, describe_damage};
+use super::copies::{RepairSources, describe_damage};
 use archive::{DamageReports, HistoryClient, SnapshotError, SnapshotReader, SnapshotStore};
 use journal::{JournalError, Options, SegmentScrub, Syncer};
 use node::metrics::Counter;
@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use wire::Seq;
 
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The pause before each pass. It keeps small logs from being re-read constantly and leaves the disk free
 /// during startup.
 const PAUSE_BEFORE_PASS: Duration = Duration::from_secs(20);

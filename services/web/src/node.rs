@@ -284,12 +284,8 @@ impl<'a> Servers<'a> {
         let Started { description: configuration, node, .. } = self.started;
         let field = kind.field();
         let _inside = runtimes[0].enter();
-        // Without operator keys, the bind address is the admin API's only protection, so bind exactly the
-        // configured address.
-        let is_unprotected = kind == Listener::Admin && configuration.operators.entries.is_empty();
-        let listener =
-            node::listen(if is_unprotected { address } else { configuration.listen_address(node, address) })
-                .and_then(tokio::net::TcpListener::from_std);
+        let listener = node::listen(configuration.listen_address(node, address))
+            .and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot listen at {address} (the node's field `{field}`)"))?;
         let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();

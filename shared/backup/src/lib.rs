@@ -10,8 +10,7 @@
 //! | `segments` | appends to a journal in a backup |
 //! | `take` | one backup run, which creates or extends a backup |
 //! | `schedule` | the periodic runs configured by `[backup]` |
-//! | `earlier_log` | keeps an empty cluster from beginning a new log beside the backup of an earlier one |
-//! | `expectation` | notices that the scheduled destination has lost its backup |
+//! | `earlier_log` | keeps a cluster from being founded beside the backup or archive of an earlier one |
 //! | `download` | reads a backup in a bucket, for a check or a restore |
 //! | `lineage`, `waiver` | marker files that a restore or a recovery writes for the supervisors |
 //!
@@ -29,7 +28,6 @@
 mod bucket;
 mod download;
 mod earlier_log;
-mod expectation;
 mod lineage;
 mod place;
 mod schedule;
@@ -38,8 +36,9 @@ mod take;
 mod waiver;
 
 pub use download::{Download, FetchError, FetchedFile};
+pub use earlier_log::check_no_earlier_log;
 pub use lineage::Lineage;
-pub use place::{is_missing, is_url};
+pub use place::{holds_log, is_url};
 pub use schedule::Schedule;
 pub use segments::Extent;
 pub use take::{Taken, take};

@@ -16,6 +16,12 @@ pub(super) struct StoredFile {
     pub(super) version: String,
 }
 
+impl StoredFile {
+    fn is_segment(&self) -> bool {
+        first_number(&self.name).is_some()
+    }
+}
+
 /// A storage backend for backups: a directory or a bucket. Files are written atomically.
 pub(super) trait Place {
     /// The files in a folder, ascending; none if the folder does not exist.
@@ -43,8 +49,7 @@ pub fn is_url(place: &str) -> bool {
 }
 
 /// Whether a backup location is a directory that does not exist.
-#[must_use]
-pub fn is_missing(place: &str) -> bool {
+pub(super) fn is_missing(place: &str) -> bool {
     !is_url(place) && Path::new(place).try_exists().is_ok_and(|exists| !exists)
 }
 
@@ -65,17 +70,25 @@ fn open_bucket(url: &str) -> anyhow::Result<Box<dyn Place>> {
     );
 }
 
-/// Whether a backup location holds a segment of a log. Unlike [`open`], this creates and locks nothing, so
-/// all supervisors can call it at once. A missing directory is an error, since its storage may not be mounted.
-pub(super) fn holds_log(place: &str) -> anyhow::Result<bool> {
+/// Whether a backup location holds a segment of a log. It creates and locks nothing.
+///
+/// # Errors
+/// The location cannot be read. That includes a missing directory, since its storage may not be mounted.
+pub fn holds_log(place: &str) -> anyhow::Result<bool> {
     anyhow::ensure!(!is_missing(place), "there is no directory {place}: mount its storage, or create it");
-    let files =
-        if is_url(place) { open_bucket(place)?.files(LOG)? } else { files_in(&Path::new(place).join(LOG))? };
-    Ok(files.iter().any(|file| first_number(&file.name).is_some()))
+    if is_url(place) {
+        return Ok(open_bucket(place)?.files(LOG)?.iter().any(StoredFile::is_segment));
+    }
+    has_segment(&Path::new(place).join(LOG))
+}
+
+/// Whether a local directory holds a segment of a journal.
+pub(super) fn has_segment(journal: &Path) -> anyhow::Result<bool> {
+    Ok(files_in(journal)?.iter().any(StoredFile::is_segment))
 }
 
 /// The files in a local directory, ascending; none if the directory does not exist.
-fn files_in(path: &Path) -> anyhow::Result<Vec<StoredFile>> {
+pub(super) fn files_in(path: &Path) -> anyhow::Result<Vec<StoredFile>> {
     let names = std::fs::read_dir(path).and_then(|entries| {
         entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     });

@@ -1,15 +1,16 @@
-//! Takes the periodic backups configured by `[backup]`, on a background thread, and reports what their
-//! destination holds.
+//! Takes the periodic backups configured by `[backup]`, on a background thread, and reports how they end.
+//!
+//! The schedule only extends a backup that an operator has begun. A share that is not mounted looks like an empty
+//! directory: a backup into it would succeed, on the local disk, and leave the real backup to grow old.
 
-use crate::earlier_log::EarlierLogSearch;
-use crate::expectation::{Expectation, Vanished};
+use crate::place;
 use crate::segments::{Damaged, OtherLog};
 use anyhow::Context;
-use cluster::Supervisor;
 use node::configuration::BackupSchedule;
 use node::metrics::Gauge;
 use node::{Clock, Configuration, Started, health};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use wire::Nanos;
@@ -17,21 +18,23 @@ use wire::Nanos;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The delay before a failed backup is retried. It doubles after each failure, up to the backup interval.
 const FIRST_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// How often a supervisor that takes no backups looks for the first one at the destination.
-const LOOK_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// The backup thread's `nice` value, so that threads serving clients take priority.
 const NICE: i32 = 10;
+
+/// The scheduled destination holds no backup to extend. The destination comes last in the message, because
+/// `lockstep status` truncates a long text.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "backup.to holds no backup. Mount its storage. To begin a backup there, run this once: `lockstep backup --to {0}`"
+)]
+struct NoBackup(String);
 
 /// A supervisor's handle to its backup thread. Dropping it stops the thread once any backup in progress has
 /// finished.
 #[derive(Debug)]
 pub struct Schedule {
     is_active: Arc<AtomicBool>,
-    destination: String,
-    /// Runs while the cluster is about to begin a new log.
-    search: Option<EarlierLogSearch>,
-    /// Whether the search has found a backup. The metric's thread reads it.
-    is_new_log_held: Arc<AtomicBool>,
+    outcomes: Receiver<Option<String>>,
 }
 
 impl Schedule {
@@ -42,7 +45,7 @@ impl Schedule {
     pub fn start(started: &Started) -> anyhow::Result<Option<Self>> {
         let Started { description: configuration, clock, metrics, .. } = started;
         let Some(schedule) = configuration.extensions.backup.clone() else { return Ok(None) };
-        let [interval, completed, damaged, vanished] = [(); 4].map(|()| Gauge::default());
+        let [interval, completed, damaged, vanished, of_other_log] = [(); 5].map(|()| Gauge::default());
         interval.set(seconds(schedule.every));
         metrics.add("lockstep_backup_interval_seconds", "The time between two scheduled backups", interval);
         metrics.add(
@@ -57,58 +60,38 @@ impl Schedule {
         );
         metrics.add(
             "lockstep_backup_vanished",
-            "1 if `backup.to` has held a backup, and held none at this supervisor's last attempt",
+            "1 if `backup.to` held no backup at this supervisor's last attempt",
             vanished.clone(),
         );
-        let [is_active, is_new_log_held, is_of_other_log] =
-            [(); 3].map(|()| Arc::new(AtomicBool::new(false)));
-        let signs = [Arc::clone(&is_new_log_held), Arc::clone(&is_of_other_log)];
-        metrics.add_computed(
+        metrics.add(
             "lockstep_backup_of_other_log",
-            "1 if `backup.to` holds the backup of another log than the cluster's, or of any log while the loggers are empty",
-            move || Some(f64::from(u8::from(signs.iter().any(|sign| sign.load(Ordering::Relaxed))))),
+            "1 if `backup.to` holds the backup of another log than the cluster's",
+            of_other_log.clone(),
         );
-        let destination = schedule.to.clone();
+        let (is_active, (sender, outcomes)) = (Arc::new(AtomicBool::new(false)), mpsc::channel());
         let runner = Runner {
             configuration: configuration.clone(),
-            expectation: Expectation::new(&configuration.data_of(&started.node), &schedule.to),
             schedule,
             clock: *clock,
             is_active: Arc::downgrade(&is_active),
             completed,
             damaged,
             vanished,
-            is_of_other_log,
+            of_other_log,
+            outcomes: sender,
         };
         let spawned = std::thread::Builder::new()
             .name("backup".to_owned())
             .spawn(health::inherit(move || runner.run()));
         spawned.context("cannot start the thread for backups")?;
-        Ok(Some(Self { is_active, destination, search: None, is_new_log_held }))
+        Ok(Some(Self { is_active, outcomes }))
     }
 
-    /// Returns whether the supervisor may begin a new log, and looks for the backup of an earlier log while
-    /// it is about to. The result is false until that search has a verdict.
-    ///
-    /// # Errors
-    /// The thread for the search cannot be started.
-    pub fn poll_new_log(&mut self, now: Nanos, supervisor: &Supervisor) -> anyhow::Result<bool> {
-        // The search continues while a logger is briefly silent, so that its timeout does not begin again.
-        if !supervisor.awaits_cold_start() {
-            self.search = None;
-        } else if self.search.is_none() && supervisor.is_about_to_begin_log(now) {
-            self.search = Some(EarlierLogSearch::start(&self.destination, now)?);
-        }
-        self.search.iter_mut().for_each(|search| search.poll(now));
-        let search = self.search.as_ref();
-        self.is_new_log_held.store(search.is_some_and(EarlierLogSearch::has_found_backup), Ordering::Relaxed);
-        Ok(search.is_some_and(|search| search.allows_new_log(now)))
-    }
-
-    /// A message for operators, while the backup of an earlier log keeps the cluster from beginning a new one.
+    /// Returns news, if there is any: why the last backup has failed, or `None` if there is no failure to
+    /// report any more.
     #[must_use]
-    pub fn problem(&self) -> Option<String> {
-        self.search.as_ref()?.problem()
+    pub fn poll_outcome(&self) -> Option<Option<String>> {
+        self.outcomes.try_iter().last()
     }
 
     /// Sets whether this node is responsible for backups. On becoming responsible it takes one immediately,
@@ -126,15 +109,20 @@ struct Runner {
     completed: Gauge,
     damaged: Gauge,
     vanished: Gauge,
-    expectation: Expectation,
-    is_of_other_log: Arc<AtomicBool>,
+    of_other_log: Gauge,
+    outcomes: Sender<Option<String>>,
 }
 
 impl Runner {
     fn take(&self, turn: u64) -> anyhow::Result<crate::Taken> {
-        self.expectation.check()?;
-        let taken = crate::take(&self.configuration, &self.schedule.to, Some(turn))?;
-        self.expectation.check().map(|()| taken)
+        let to = &self.schedule.to;
+        anyhow::ensure!(!place::is_missing(to) && place::holds_log(to)?, NoBackup(to.clone()));
+        crate::take(&self.configuration, to, Some(turn))
+    }
+
+    fn report(&self, failure: Option<String>) {
+        // Sending fails only if the supervisor has ended.
+        let _ = self.outcomes.send(failure);
     }
 
     fn run(&self) {
@@ -143,7 +131,7 @@ impl Runner {
         // `turn` selects which old segments to re-verify. Derive it from the clock, so that a supervisor that
         // takes over does not check the same segments again.
         let mut turn = self.clock.now().0 / every.0;
-        let (mut due, mut look_at, mut retry) = (Nanos(0), Nanos(0), FIRST_RETRY);
+        let (mut due, mut retry) = (Nanos(0), FIRST_RETRY);
         while let Some(is_active) =
             self.is_active.upgrade().map(|is_active| is_active.load(Ordering::Relaxed))
         {
@@ -151,26 +139,22 @@ impl Runner {
             if !is_active && now >= due {
                 self.damaged.set(0);
                 self.vanished.set(0);
-                self.is_of_other_log.store(false, Ordering::Relaxed);
-            }
-            // This supervisor may take the next backup, so it must know of those that others have taken.
-            if !is_active && now >= look_at {
-                look_at = now.saturating_add(LOOK_INTERVAL.min(*every));
-                if !self.expectation.is_set() {
-                    // Only the supervisor that takes the backups reports a broken destination.
-                    let _ = self.expectation.check();
-                }
+                self.of_other_log.set(0);
+                self.report(None);
             }
             if !is_active || now < due {
                 std::thread::park_timeout(POLL_INTERVAL);
                 continue;
             }
             let taken = self.take(turn);
-            self.vanished.set(taken.as_ref().is_err_and(anyhow::Error::is::<Vanished>).into());
+            self.vanished.set(taken.as_ref().is_err_and(anyhow::Error::is::<NoBackup>).into());
+            self.report(
+                taken.as_ref().map_or_else(|error| Some(format!("{error:#}")), |taken| taken.damage.clone()),
+            );
             match taken {
                 Ok(taken) => {
                     self.damaged.set(taken.damage.is_some().into());
-                    self.is_of_other_log.store(false, Ordering::Relaxed);
+                    self.of_other_log.set(0);
                     self.completed.set(seconds(now));
                     match &taken.damage {
                         Some(damage) => tracing::error!("{damage}"),
@@ -185,10 +169,15 @@ impl Runner {
                     if error.is::<Damaged>() {
                         self.damaged.set(1);
                     }
-                    self.is_of_other_log.fetch_or(error.is::<OtherLog>(), Ordering::Relaxed);
+                    if error.is::<OtherLog>() {
+                        self.of_other_log.set(1);
+                    }
                     tracing::error!("the scheduled backup has failed, and is tried again: {error:#}");
                     due = self.clock.now().saturating_add(retry.min(*every));
-                    retry = Nanos(retry.0 * 2).min(*every);
+                    // Looking for the first backup costs little, and the operator should soon see the warning go.
+                    if !error.is::<NoBackup>() {
+                        retry = Nanos(retry.0 * 2).min(*every);
+                    }
                 }
             }
         }

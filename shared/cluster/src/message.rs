@@ -127,6 +127,9 @@ pub enum Message {
     /// From the leading supervisor: the epoch that a standby sequencer may start if the leader's process exits.
     /// Unlike [`Message::Granted`], it does not depose the leader. Since rules version 10.
     Reserved(Grant),
+    /// From a supervisor on whose host an operator has ordered the cluster to be founded: the leading supervisor
+    /// may begin a log with empty loggers. Repeated until the log has begun.
+    Founding,
 }
 
 /// The state of a node in its heartbeat.

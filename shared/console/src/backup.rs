@@ -16,7 +16,8 @@ use wire::Seq;
 /// The options of `lockstep backup`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BackupArgs {
-    /// A directory, or s3://bucket/folder. An existing backup there is updated incrementally.
+    /// A directory, or s3://bucket/folder. An existing backup there is updated incrementally. The schedule in
+    /// `[backup]` only continues a backup that this command has begun.
     #[arg(long, value_name = "PLACE")]
     to: String,
     /// The cluster's configuration.

@@ -8,6 +8,7 @@ pub mod backup;
 pub mod check;
 pub mod credential;
 pub mod disk;
+pub mod found;
 pub mod health;
 pub mod host;
 pub mod init;

@@ -66,8 +66,13 @@ impl UpArgs {
     /// The cluster did not come up, a node ended with `--on-exit stop`, or a node did not stop cleanly.
     pub fn run(&self, application: &dyn Application) -> anyhow::Result<()> {
         let configuration = self.configuration(application)?;
+        configuration.check_exposure(&configuration.nodes)?;
         node::args::keep_new_files_private();
         let _lock = lock(&configuration.data)?;
+        // `LocalCluster` founds a cluster that has never run here.
+        if !configuration.has_run_here() {
+            backup::check_no_earlier_log(&configuration)?;
+        }
         let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
         writeln!(
             stdout(),
@@ -207,14 +212,15 @@ impl LocalRun {
             anyhow::ensure!(!shutdown.requested(), "stopped while the cluster came up");
             anyhow::ensure!(
                 now.since(progressed) < patience && !self.cluster.is_empty(),
-                "the cluster does not come up: {} not up, and no node has made progress for {} s{}",
+                "the cluster does not come up: {} not up, and no node has made progress for {} s{}{}",
                 if missing.is_empty() {
                     "all nodes have exited, none is".to_owned()
                 } else {
                     missing.join(", ")
                 },
                 now.since(progressed).0 / Nanos::SECOND.0,
-                self.last_exit.as_ref().map_or_else(String::new, |message| format!("; {message}"))
+                self.last_exit.as_ref().map_or_else(String::new, |message| format!("; {message}")),
+                self.first_problem().map_or_else(String::new, |problem| format!("; {problem}"))
             );
             std::thread::park_timeout(POLL_INTERVAL);
         }
@@ -229,6 +235,14 @@ impl LocalRun {
             }
         }
         Ok(())
+    }
+
+    /// A problem that some node reports, with that node's name.
+    fn first_problem(&self) -> Option<String> {
+        let problem = |node: &NodeEntry| {
+            Some(format!("{}: {}", node.name, self.cluster.board().problems(node.id).into_iter().next()?))
+        };
+        self.cluster.configuration().nodes.iter().find_map(problem)
     }
 
     /// Whether all loggers are running but the supervisors still lack a quorum of voters.

@@ -30,14 +30,14 @@ fn entries(node: &NodeEntry) -> BTreeMap<String, Entry> {
 }
 
 impl ApiKey {
-    /// Writes an owner-only key file that contains this key and, if `own` is given, the web node's own
-    /// session.
-    pub fn write(&self, name: &str, own: Option<&Self>, path: &Path) -> anyhow::Result<()> {
+    /// Writes an owner-only key file with a client's key under its name, and the web node's `own` session.
+    pub fn write_file(client: Option<(&str, &Self)>, own: Option<&Self>, path: &Path) -> anyhow::Result<()> {
         let entry = |name, key: &Self| {
             format!("[{name}]\ncomp_id = \"{}\"\ntoken = \"{}\"\n", key.comp_id, key.token)
         };
-        let own = own.map(|own| format!("\n{}trusted = true\n", entry("node", own)));
-        let text = entry(name, self) + own.unwrap_or_default().as_str();
+        let own = own.map(|own| format!("{}trusted = true\n", entry("node", own)));
+        let text =
+            client.map(|(name, key)| entry(name, key)).into_iter().chain(own).collect::<Vec<_>>().join("\n");
         anyhow::Context::with_context(secrets::write(path, &text), || {
             format!("cannot write {}", path.display())
         })

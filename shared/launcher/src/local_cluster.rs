@@ -6,7 +6,7 @@ use crate::running_process::RunningProcess;
 use anyhow::Context;
 use cluster::Role;
 use cluster::status::Detail;
-use node::{Clock, Configuration, NodeEntry, Shutdown};
+use node::{Clock, Configuration, FoundingOrder, NodeEntry, Shutdown};
 use rustix::process::{Pid, Signal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -52,7 +52,7 @@ pub struct EndedNode {
     pub process: Option<String>,
 }
 
-/// A running cluster. Its processes are killed on drop.
+/// A running cluster. Its processes are killed on drop. It is founded if it has never run on this machine.
 ///
 /// A node that is not part of a `[[process]]` runs in its own process, using its role's binary if the
 /// directory has those, and `lockstep node` otherwise. Shared processes always run `lockstep node`.
@@ -113,6 +113,9 @@ impl LocalCluster {
         binaries: &Path,
         environment: impl Fn(&str) -> Vec<(&'static str, &'static str)>,
     ) -> anyhow::Result<Self> {
+        if !configuration.has_run_here() {
+            FoundingOrder::of(&configuration).give()?;
+        }
         let board = StatusBoard::open(&configuration, None)?;
         let of = |node: &NodeEntry| (node.name.clone(), environment(&node.name));
         Ok(Self {

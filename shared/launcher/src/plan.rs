@@ -195,7 +195,7 @@ impl LocalPlan {
             let key = ApiKey { comp_id: format!("WEB{n}"), token: token_of(n) };
             let own =
                 self.admin.then(|| ApiKey { comp_id: format!("NODE{n}"), token: token_of(OWN_SESSIONS + n) });
-            key.write(&format!("web-{n}"), own.as_ref(), &directory.join(keys_of(n)))?;
+            ApiKey::write_file(Some((&format!("web-{n}"), &key)), own.as_ref(), &directory.join(keys_of(n)))?;
         }
         Ok(path)
     }

@@ -147,9 +147,11 @@ pub fn start_for(
 /// also starts a thread that restarts the process after a large step of the system clock.
 ///
 /// # Errors
-/// The host name of one of the nodes does not resolve, or a thread cannot be started.
+/// The host name of one of the nodes does not resolve, a node would be open to the network, or a thread cannot
+/// be started.
 pub fn start_process(configuration: &Configuration, nodes: &[&NodeEntry]) -> anyhow::Result<Clock> {
     configuration.follow_names(nodes)?;
+    configuration.check_exposure(nodes.iter().copied())?;
     configuration.serve_discovery(nodes);
     let clock = Clock::start();
     if nodes.iter().all(|node| node.role.follows()) {

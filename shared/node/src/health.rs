@@ -51,6 +51,8 @@ pub struct Health {
     pub(crate) panics: AtomicU64,
     /// Engines only: see [`crate::status::Supplement::lost_timers`].
     pub(crate) lost_timers: AtomicU64,
+    /// Engines only: see [`crate::status::Supplement::last_upgrade_step`].
+    pub(crate) is_upgrade_incomplete: AtomicBool,
     /// Engines only: whether the last snapshot has failed.
     pub(crate) is_snapshot_failing: AtomicBool,
     /// Engines only: the utilization of each limit.
@@ -173,6 +175,7 @@ impl Health {
             unpaid_debts: AtomicU64::new(0),
             panics: AtomicU64::new(0),
             lost_timers: AtomicU64::new(0),
+            is_upgrade_incomplete: AtomicBool::new(false),
             is_snapshot_failing: AtomicBool::new(false),
             limits: Mutex::new(Vec::new()),
             free_memory: AtomicU64::new(0),

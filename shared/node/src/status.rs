@@ -4,6 +4,7 @@
 //! nodes and consoles of different releases interoperate. A [`Supplement`] is encoded as JSON with named
 //! fields, so a release can add more.
 
+use crate::configuration::Concession;
 use crate::disk::DiskUsage;
 use crate::health::{self, Health};
 use crate::{Configuration, MulticastSender, NodeEntry};
@@ -45,6 +46,10 @@ pub struct StatusPublisher<S = DatagramSocket> {
     health: Option<&'static Health>,
     attested: Option<Position>,
     active_rules: Option<Rules>,
+    /// Whether a service's log has activated less than this release's features.
+    awaits_activation: bool,
+    concessions: Vec<Concession>,
+    backup_failure: Option<String>,
     snapshot_failure: Option<String>,
     lost_timers: u64,
     limits: Vec<LimitUsage>,
@@ -82,6 +87,7 @@ impl StatusPublisher {
             health: Some(health::current()),
             known_rules: configuration.schema().newest_rules(),
             revision: configuration.schema().name().map(|_| cluster::schema::REVISION),
+            concessions: configuration.concessions(node),
             ..publisher
         })
     }
@@ -108,6 +114,9 @@ impl<S: Socket> StatusPublisher<S> {
             revision: None,
             attested: None,
             active_rules: None,
+            awaits_activation: false,
+            concessions: Vec::new(),
+            backup_failure: None,
             snapshot_failure: None,
             lost_timers: 0,
             limits: Vec::new(),
@@ -118,6 +127,23 @@ impl<S: Socket> StatusPublisher<S> {
             last_supplement: None,
             supplement_due: Nanos(0),
         }
+    }
+
+    /// The time between two statuses.
+    #[must_use]
+    pub fn interval(&self) -> Nanos {
+        self.interval
+    }
+
+    /// The command that would complete an upgrade. An engine that is replaying the log has old rules for a while,
+    /// and so has that of an empty log.
+    fn last_upgrade_step(&self, status: &Status) -> Option<String> {
+        let is_current = matches!(status.detail, Detail::Engine { ready: true, .. })
+            && status.position != Position::GENESIS;
+        if self.active_rules.filter(|_| is_current)? < self.known_rules {
+            return Some(format!("rules {}", self.known_rules));
+        }
+        self.awaits_activation.then(|| "activate".to_owned())
     }
 
     /// Whether the next status is due.
@@ -141,6 +167,10 @@ impl<S: Socket> StatusPublisher<S> {
             Err(error) => tracing::warn!(%error, "the status could not be encoded"),
         }
         if let Some(health) = self.health {
+            let last_upgrade_step = self.last_upgrade_step(&status);
+            health
+                .is_upgrade_incomplete
+                .store(last_upgrade_step.is_some(), std::sync::atomic::Ordering::Relaxed);
             health.set_status(status);
             if let Some((problems, (udp, tcp))) = health.try_problems().zip(health.try_links()) {
                 self.disk_usage = health.try_disk_usage().or(self.disk_usage.take());
@@ -153,6 +183,9 @@ impl<S: Socket> StatusPublisher<S> {
                 let known = Supplement {
                     revision: self.revision,
                     active_rules: self.active_rules,
+                    last_upgrade_step,
+                    concessions: self.concessions.clone(),
+                    backup_failure: self.backup_failure.clone(),
                     snapshot_failure: self.snapshot_failure.clone(),
                     lost_timers: NonZeroU64::new(self.lost_timers),
                     attested,
@@ -191,9 +224,17 @@ impl<S: Socket> StatusPublisher<S> {
         self.instance = Some(instance);
     }
 
-    /// Sets the rules version under which this engine executes commands, for the next status report.
-    pub fn set_active_rules(&mut self, rules: Rules) {
+    /// Sets the rules version under which this engine executes commands, for the next status report. `cluster_rules` is
+    /// the version of the cluster's own behaviour, which differs from `rules` in a service.
+    pub fn set_active_rules(&mut self, rules: Rules, cluster_rules: Rules) {
         self.active_rules = Some(rules);
+        self.awaits_activation =
+            self.revision.is_some() && cluster_rules < Rules(cluster::schema::LEVEL.into());
+    }
+
+    /// Sets [`Supplement::backup_failure`].
+    pub fn set_backup_failure(&mut self, reason: Option<&str>) {
+        self.backup_failure = reason.map(|reason| truncated(reason).to_owned());
     }
 
     /// Sets the utilization of this engine's limits, for the next supplement and the metrics.
@@ -418,6 +459,15 @@ pub struct Supplement {
     /// version 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_rules: Option<Rules>,
+    /// Engines only: the console command, such as `rules 10`, that would activate all that this build knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_upgrade_step: Option<String>,
+    /// The protections that the operator has given up for this node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub concessions: Vec<Concession>,
+    /// Supervisors only: why the last scheduled backup has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_failure: Option<String>,
     /// Operator-facing descriptions of the problems that prevent the node from working.
     pub problems: Vec<String>,
     /// Why the node has ended, while its process waits to start it again. No status accompanies such a
@@ -494,11 +544,15 @@ impl Supplement {
         let timers = self
             .lost_timers
             .map(|count| format!("timers lost to a panic or a quarantine: {count}. Its log has the cause"));
-        snapshot.into_iter().chain(timers).collect()
+        let backup = self
+            .backup_failure
+            .as_ref()
+            .map(|reason| format!("its last scheduled backup has failed: {reason}"));
+        snapshot.into_iter().chain(timers).chain(backup).collect()
     }
 
     /// Encodes the supplement as one datagram. Until it fits, fields are dropped in this order: all problems
-    /// but the first (last one first), links, tables, disk usage, limits, the snapshot failure, and finally
+    /// but the first (last one first), links, tables, disk usage, limits, the failures of snapshots and backups, and finally
     /// the first problem.
     ///
     /// # Errors
@@ -515,6 +569,7 @@ impl Supplement {
                 Err(_) if supplement.disk_usage.take().is_some() => {}
                 Err(_) if !supplement.limits.is_empty() => supplement.limits.clear(),
                 Err(_) if supplement.snapshot_failure.take().is_some() => {}
+                Err(_) if supplement.backup_failure.take().is_some() => {}
                 Err(_) if supplement.problems.pop().is_some() => {}
                 encoded => return encoded,
             }

@@ -351,10 +351,8 @@ mod tests {
         let steps = [old.clone(), format!("{old}\n{new}"), format!("{new}\r\n{old}\n"), new];
         let steps = steps.map(|text| Key::parse(&text).unwrap());
         for (from, to, encrypts) in (0..32_usize).map(|case| (case % 4, case / 4 % 4, case >= 16)) {
-            let mut sealer = DatagramSealer::new(steps[from], SenderId::new(5), 0);
-            if encrypts {
-                sealer.use_cipher();
-            }
+            let new = if encrypts { DatagramSealer::encrypting } else { DatagramSealer::new };
+            let mut sealer = new(steps[from], SenderId::new(5), 0);
             let mut bytes = sealed(&mut sealer, NOW, b"order");
             let opened = DatagramVerifier::new(steps[to], PORT, NOW).open(NOW, &mut bytes).ok();
             let is_accepted = if from < 2 { to < 3 } else { to > 0 };
@@ -374,7 +372,7 @@ mod tests {
         };
         let later = |seconds: u64| Nanos(NOW.0 + seconds * Nanos::SECOND.0);
         assert_eq!(pass(&mut sealer, NOW), (true, 0));
-        sealer.use_cipher();
+        sealer = encrypting(5);
         assert_eq!(pass(&mut sealer, later(5)), (false, 1));
         assert_eq!(pass(&mut sealer, NOW), (false, 2), "the same time needs another key");
         assert_eq!(pass(&mut encrypting(9), later(60)), (false, 1), "silent senders are forgotten");

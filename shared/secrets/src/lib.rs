@@ -11,12 +11,14 @@
 
 #![forbid(unsafe_code)]
 
+mod certificate;
 mod credentials;
 mod expiry;
 mod files;
 mod operators;
 mod tls;
 
+pub use certificate::Subject;
 pub use credentials::{CredentialsError, read_credentials};
 pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};

@@ -6,6 +6,7 @@
 mod behind;
 mod document;
 mod network;
+mod notices;
 mod settling;
 mod table;
 

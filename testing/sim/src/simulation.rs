@@ -137,8 +137,8 @@ pub(crate) struct SimHost<W: Workload> {
 /// One run. The same plan makes the same run.
 pub struct Simulation<W: Workload> {
     pub(crate) plan: Plan,
-    /// See [`Simulation::set_may_begin_log`].
-    may_begin_log: bool,
+    /// See [`Simulation::set_founders`].
+    founders: usize,
     pub(crate) configuration: Rc<Configuration>,
     pub(crate) network: net::SharedNetwork,
     pub(crate) raft: SharedRaft,
@@ -178,6 +178,11 @@ pub struct Simulation<W: Workload> {
     /// The last position that each epoch's sequencer has stamped.
     pub(crate) stamped: BTreeMap<Epoch, Position>,
     cycles: u64,
+}
+
+/// Whether the node `name` is among the first `founders` supervisors.
+fn is_founder(configuration: &node::Configuration, founders: usize, name: &str) -> bool {
+    configuration.nodes_of(cluster::Role::Supervisor).take(founders).any(|founder| founder.name == name)
 }
 
 impl<W: Workload> Simulation<W> {
@@ -267,7 +272,7 @@ impl<W: Workload> Simulation<W> {
             raft_next: Nanos(u64::MAX),
             stamped: BTreeMap::new(),
             cycles: 0,
-            may_begin_log: true,
+            founders: usize::MAX,
             plan,
         };
         for at in 0..host_count {
@@ -325,13 +330,13 @@ impl<W: Workload> Simulation<W> {
         })
     }
 
-    /// Tells all supervisors, including those that start later, whether they may begin a new log. In a real
-    /// cluster, that is the verdict of their search for an earlier log's backup.
-    pub fn set_may_begin_log(&mut self, may_begin_log: bool) {
-        self.may_begin_log = may_begin_log;
+    /// Gives an operator's order to found the cluster to the first `count` supervisors only, including those
+    /// that start later. By default all have it.
+    pub fn set_founders(&mut self, count: usize) {
+        self.founders = count;
         for host in &mut self.hosts {
             if let Some(Process::Supervisor(node)) = &mut host.process {
-                node.set_may_begin_log(may_begin_log);
+                node.set_founding_order(is_founder(&self.plan.configuration, count, &host.name));
             }
         }
     }
@@ -504,7 +509,7 @@ impl<W: Workload> Simulation<W> {
             host.commit_thread = Some(CommitThread::new(node.delegate_acks(), network));
         }
         if let Process::Supervisor(node) = &mut process {
-            node.set_may_begin_log(self.may_begin_log);
+            node.set_founding_order(is_founder(&configuration, self.founders, &host.name));
         }
         trace::log(format_args!("starts, token {}", host.token));
         if let Some(disk) = &mut self.disks[at] {

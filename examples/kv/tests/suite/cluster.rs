@@ -44,6 +44,7 @@ impl Cluster {
             text = text.replace(&address.replace("127.0.0.1:", "127.0.68.1:"), &format!("127.0.0.1:{port}"));
         }
         std::fs::write(cluster.directory.path().join("cluster.toml"), text).unwrap();
+        cluster.run("found");
         cluster.start_missing();
         cluster
     }

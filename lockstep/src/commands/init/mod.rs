@@ -5,10 +5,7 @@ mod passwords;
 
 use anyhow::{Context, ensure};
 use cluster_console::init::secure::{Secrets, SecureArgs, share_with_directory_group};
-use cluster_console::init::{
-    DATA_DIRECTORY, Layout, LayoutArgs, count, create, next_steps_in_container, ports, prometheus,
-    start_command,
-};
+use cluster_console::init::{DATA_DIRECTORY, Layout, LayoutArgs, count, create, ports, print_next_steps};
 use launcher::{ApiKey, Shape, Transport, stdout};
 use node::Configuration;
 use ports::PortChooser;
@@ -32,6 +29,10 @@ pub(crate) struct InitArgs {
     /// Write a ledger without instruments: accounts and transfers over HTTP and FIX.
     #[arg(long)]
     wallet: bool,
+    /// With --hosts, also write the example market, whose members have money that stays in the log for good. A
+    /// cluster on this machine always gets it.
+    #[arg(long)]
+    example: bool,
     #[command(flatten)]
     secure: SecureArgs,
     /// The file to write. An existing one is not changed.
@@ -48,6 +49,8 @@ pub(crate) struct NewCluster<'a> {
     pub(crate) transport: Transport,
     /// Whether to configure only a ledger, without instruments.
     pub(crate) is_wallet: bool,
+    /// Whether to write example members with money, and an API key for one of them.
+    pub(crate) has_example: bool,
     /// The directory of the nodes' files.
     pub(crate) data: &'a str,
     pub(crate) secrets: Option<&'a Secrets>,
@@ -60,6 +63,7 @@ impl NewCluster<'_> {
         hosts: &[],
         transport: Transport::Multicast,
         is_wallet: false,
+        has_example: true,
         data: DATA_DIRECTORY,
         secrets: None,
     };
@@ -73,12 +77,13 @@ impl NewCluster<'_> {
 pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     let InitArgs { layout: LayoutArgs { shape, transport, .. }, wallet: is_wallet, .. } = *args;
     let data = args.layout.data();
-    let secrets = args.secure.begin(&args.config, None, &[passwords::directory(&args.config)])?;
+    let secrets = args.secure.begin(&args.layout, &args.config, None, &passwords::directory(&args.config))?;
     let cluster = NewCluster {
         shape,
         hosts: &args.layout.hosts,
         transport,
         is_wallet,
+        has_example: args.example || args.layout.hosts.is_empty(),
         data,
         secrets: secrets.as_ref(),
     };
@@ -90,29 +95,24 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     writeln!(out, "wrote {file}: {nodes} nodes in {}", count(processes.len(), "process"))?;
     for node in &configuration.nodes {
         if let Some(keys) = &node.keys {
-            writeln!(out, "wrote {}: an API key, for the host of {} only", keys.display(), node.name)?;
+            writeln!(
+                out,
+                "wrote {}: the web node's tokens, for the host of {} only",
+                keys.display(),
+                node.name
+            )?;
         }
     }
-    secrets.map(|secrets| passwords::write(&secrets, &configuration, &mut out)).transpose()?;
-    super::exposure::print(&configuration, &mut out)?;
+    secrets.as_ref().map(|secrets| passwords::write(secrets, &configuration, &mut out)).transpose()?;
+    if !cluster.has_example {
+        writeln!(out, "{file} has no market yet: docs/reference/configuration.md says how to add one")?;
+    }
+    if !args.layout.hosts.is_empty() {
+        return print_next_steps(&configuration, &args.layout.hosts, &mut out);
+    }
     let option =
         if args.config == Path::new("cluster.toml") { String::new() } else { format!(" --config {file}") };
-    if args.layout.hosts.is_empty() {
-        writeln!(out, "start them with: lockstep up{option}")?;
-    } else {
-        writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
-        if let Some(next_steps) = next_steps_in_container() {
-            return Ok(writeln!(out, "{next_steps}")?);
-        }
-        writeln!(out, "copy {file} to /etc/lockstep/cluster.toml on every host, and start there:")?;
-        // A standalone web node is an extra process at the end of the list, and runs on the first host. So
-        // append the first host again when pairing processes with hosts.
-        for (process, host) in processes.iter().zip(args.layout.hosts.iter().chain(args.layout.hosts.first()))
-        {
-            writeln!(out, "{host}: {}", start_command(&configuration, process))?;
-        }
-    }
-    Ok(())
+    Ok(writeln!(out, "start them with: lockstep up{option}")?)
 }
 
 /// Writes a configuration and its web node's API keys. Fails if either file already exists.
@@ -134,7 +134,8 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
             comp_id: comp_id.to_owned(),
             token: format!("{:032x}", rand::rng().random::<u128>()),
         };
-        key(KEY_COMP_ID).write(KEY_NAME, Some(&key(NODE_COMP_ID)), &keys)?;
+        let client = cluster.has_example.then(|| key(KEY_COMP_ID));
+        ApiKey::write_file(client.as_ref().map(|key| (KEY_NAME, key)), Some(&key(NODE_COMP_ID)), &keys)?;
         share_with_directory_group(&keys).with_context(|| format!("cannot write {}", keys.display()))?;
     }
     Ok(configuration)
@@ -142,32 +143,26 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
 
 fn text(cluster: NewCluster<'_>, keys_file: &str, ports: PortChooser) -> anyhow::Result<String> {
     let NewCluster { shape, hosts, transport, data, secrets, .. } = cluster;
-    let layout = Layout {
-        application: None,
-        name: secrets.map_or("exchange", |secrets| &secrets.name),
-        shape,
-        hosts,
-        transport,
-        data,
-        network_key: secrets.map(|secrets| &*secrets.network_key),
-        sections: secrets.map_or("", |secrets| &secrets.sections),
-        has_tls: false,
-        web_keys: cluster.has_web_node().then_some(keys_file),
-    };
-    let market: &[&str] = match (cluster.is_wallet, cluster.has_web_node()) {
-        (true, _) => &[include_str!("wallet.toml"), include_str!("web_node.toml")],
-        (false, true) => {
-            &[include_str!("exchange.toml"), include_str!("web_customer.toml"), include_str!("web_node.toml")]
-        }
-        (false, false) => &[include_str!("exchange.toml")],
-    };
+    let web_keys = cluster.has_web_node().then_some(keys_file);
+    let layout = Layout { application: None, shape, hosts, transport, data, secrets, web_keys };
+    let (is_exchange, has_example, has_web) =
+        (!cluster.is_wallet, cluster.has_example, cluster.has_web_node());
+    let parts = [
+        (is_exchange, include_str!("exchange.toml")),
+        (is_exchange && has_example, include_str!("example_market.toml")),
+        (is_exchange && has_example && has_web, include_str!("web_customer.toml")),
+        (!is_exchange && has_example, include_str!("wallet.toml")),
+        (has_web, include_str!("web_node.toml")),
+    ];
+    let market: Vec<_> =
+        parts.into_iter().filter_map(|(is_wanted, part)| is_wanted.then_some(part)).collect();
     Ok(format!("{}\n{}", cluster_console::init::text(layout, ports)?, market.join("\n")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster_console::init::{add_hosts, remove_nodes};
+    use cluster_console::init::{AuthorityArgs, add_hosts, remove_nodes};
     use node::NodeEntry;
     use std::net::Ipv4Addr;
 
@@ -240,7 +235,9 @@ mod tests {
         let config = directory.path().join("cluster.toml");
         let hosts = |numbers: &[u8]| numbers.iter().map(|last| format!("10.0.0.{last}")).collect::<Vec<_>>();
         write(&config, NewCluster { hosts: &hosts(&[1]), ..NewCluster::DEVELOPMENT }).unwrap();
-        let add = |numbers: &[u8]| add_hosts(&Configuration::load(&config).unwrap(), &hosts(numbers));
+        let add = |numbers: &[u8]| {
+            add_hosts(&Configuration::load(&config).unwrap(), &hosts(numbers), &AuthorityArgs::default())
+        };
         let first = std::fs::read_to_string(&config).unwrap();
         for (numbers, reason) in [(&[2][..], "an even number of loggers"), (&[1, 2], "10.0.0.1 is in")] {
             let rejection = format!("{:#}", add(numbers).unwrap_err());
@@ -266,7 +263,8 @@ mod tests {
                 NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..3], ..NewCluster::DEVELOPMENT },
             )
             .unwrap();
-            add_hosts(&Configuration::load(&config).unwrap(), &hosts[3..]).unwrap();
+            add_hosts(&Configuration::load(&config).unwrap(), &hosts[3..], &AuthorityArgs::default())
+                .unwrap();
             std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace('\n', line_end))
                 .unwrap();
             let five = Configuration::load(&config).unwrap();

@@ -1,4 +1,4 @@
-//! The passwords that `lockstep init --secure` gives to the exchange's sessions.
+//! The passwords that `lockstep init` gives to the exchange's sessions.
 
 use anyhow::Context;
 use cluster_console::init::secure::{Secrets, write_for_nodes, write_private};
@@ -35,5 +35,5 @@ pub(super) fn write(
         Ok(())
     })?;
     keys_file.map(|path| write_for_nodes(path, &keys)).transpose()?;
-    begun.report(&passwords, out)
+    begun.finish(configuration, &passwords, out)
 }

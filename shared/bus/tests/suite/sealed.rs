@@ -2,7 +2,7 @@
 //! batches alike.
 #![allow(clippy::disallowed_methods, reason = "a test of real sockets waits in real time")]
 
-use bus::{DatagramSocket, Destination, Socket as _, SocketOptions, Transmit};
+use bus::{DatagramSocket, Destination, SocketOptions, Transmit};
 use seal::Key;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::{Duration, Instant};

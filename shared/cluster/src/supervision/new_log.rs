@@ -1,9 +1,8 @@
 //! Holds back the first epoch of a new log.
 //!
 //! A cluster that has lost all its disks looks like a new one, and would serve the opening balances again.
-//! Only evidence outside the cluster, such as a backup, can tell the two apart. The driver looks for that
-//! evidence while [`Supervisor::is_about_to_begin_log`] holds, and reports its verdict with
-//! [`Supervisor::set_may_begin_log`].
+//! Only an operator can tell the two apart. The driver reports with [`Supervisor::set_may_begin_log`] whether
+//! one has ordered the cluster to be founded.
 
 use super::Supervisor;
 use crate::electorate::Voter;

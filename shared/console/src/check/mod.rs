@@ -1,13 +1,11 @@
 //! `lockstep check` finds mistakes in a configuration before any node loads it, or probes the network.
 
-mod exposure;
 mod network;
-
-pub use exposure::print_exposure;
 
 use authentication::credentials::CredentialStore;
 use cluster::Schema;
 use node::Configuration;
+use node::configuration::BackupSchedule;
 use std::io::Write;
 use std::path::PathBuf;
 use wire::Nanos;
@@ -27,7 +25,7 @@ pub struct CheckArgs {
 }
 
 impl CheckArgs {
-    /// Prints the warnings that apply to every application, and then calls `conclude`, which adds the
+    /// Prints the warnings that apply to every application, fails with all that its nodes would refuse, and then calls `conclude`, which adds the
     /// application's own checks and prints the verdict. With `--network`, only the network is checked.
     pub fn run(
         &self,
@@ -39,6 +37,7 @@ impl CheckArgs {
             return network::check(&configuration, Nanos(self.patience.saturating_mul(Nanos::SECOND.0)));
         }
         print_warnings(&configuration, &mut launcher::stdout())?;
+        configuration.check_exposure(&configuration.nodes)?;
         conclude(&configuration)
     }
 }
@@ -49,12 +48,15 @@ fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::i
     for warning in configuration.process_warnings().into_iter().chain(local_events).chain(unresolved) {
         writeln!(out, "warning: {warning}")?;
     }
-    if let Some(schedule) = configuration.extensions.backup.as_ref().filter(|it| backup::is_missing(&it.to)) {
-        writeln!(
-            out,
-            "warning: backup.to is {}, and this host has no such directory. Supervisors do not create it",
-            schedule.to
-        )?;
+    if let Some(BackupSchedule { to, .. }) = &configuration.extensions.backup {
+        // A bucket's credentials are often only in the environment of the nodes.
+        let lacks_backup = !backup::is_url(to) && !backup::holds_log(to).unwrap_or(false);
+        if lacks_backup {
+            let text = format!(
+                "warning: backup.to is {to}, and this host sees no backup there. Mount its storage, or begin one: `lockstep backup --to {to}`"
+            );
+            writeln!(out, "{}", node::console_name::apply(text))?;
+        }
     }
     // The file may exist only on the gateways' hosts, and a gateway reports what is wrong with it.
     let credentials =

@@ -1,6 +1,7 @@
 //! `lockstep add-hosts` appends hosts with a node of each role to a configuration. The rest of the file stays
 //! as it is.
 
+use super::certificates::AuthorityArgs;
 use super::nodes::{nodes_of_host, write_process};
 use super::ports::PortChooser;
 use super::{certificates, clients_key, next_steps_in_container, parse_host, prometheus, start_command};
@@ -19,6 +20,8 @@ pub struct AddHostsArgs {
     /// afterwards.
     #[arg(value_name = "HOSTS", required = true, value_delimiter = ',', value_parser = parse_host)]
     hosts: Vec<String>,
+    #[command(flatten)]
+    authority: AuthorityArgs,
     /// The configuration to change.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
@@ -27,12 +30,12 @@ pub struct AddHostsArgs {
 impl AddHostsArgs {
     /// Loads the configuration, and calls [`add_hosts`].
     pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        add_hosts(&Configuration::load_for(schema, &self.config)?, &self.hosts)
+        add_hosts(&Configuration::load_for(schema, &self.config)?, &self.hosts, &self.authority)
     }
 }
 
 /// Appends the hosts to the configuration's file, and prints the next steps.
-pub fn add_hosts(before: &Configuration, hosts: &[String]) -> anyhow::Result<()> {
+pub fn add_hosts(before: &Configuration, hosts: &[String], authority: &AuthorityArgs) -> anyhow::Result<()> {
     let file = before.path.display();
     let number_of = |name: &str| name.strip_prefix("host-")?.parse::<usize>().ok();
     let present = before.processes.iter().filter_map(|process| number_of(&process.name)).max().unwrap_or(0);
@@ -68,6 +71,8 @@ pub fn add_hosts(before: &Configuration, hosts: &[String]) -> anyhow::Result<()>
     let text = std::fs::read_to_string(&before.path).with_context(|| format!("cannot read {file}"))?;
     let after = Configuration::parse_for(before.schema(), &before.path, &(text + &addition))
         .context("the file was not changed, since this would be wrong")?;
+    // The certificate comes first, so that a wrong key leaves the configuration unchanged.
+    let certificate = has_only_tls.then(|| certificates::extend(&after, authority)).transpose()?;
     let appending = File::options().append(true).open(&before.path);
     appending
         .and_then(|mut to| to.write_all(addition.as_bytes()))
@@ -76,8 +81,8 @@ pub fn add_hosts(before: &Configuration, hosts: &[String]) -> anyhow::Result<()>
     let mut out = stdout();
     writeln!(out, "added {} nodes to {file}", after.nodes.len() - before.nodes.len())?;
     writeln!(out, "{}", prometheus::write(&after, Some(before))?)?;
-    if has_only_tls {
-        writeln!(out, "{}", certificates::extend(&after)?)?;
+    if let Some(certificate) = certificate {
+        writeln!(out, "{certificate}")?;
     }
     if let Some(next_steps) = next_steps_in_container() {
         return Ok(writeln!(out, "{next_steps}")?);

@@ -1,6 +1,5 @@
-//! What `init --secure` writes for the callers of a service: their passwords, and certificates for TLS.
+//! The passwords that `init` writes for the callers of a service.
 
-use super::certificates;
 use super::secure::{Secrets, write_private};
 use node::Configuration;
 use std::collections::BTreeSet;
@@ -12,14 +11,13 @@ use zeroize::Zeroizing;
 /// The file of the callers' passwords, where the commands that send requests look by default.
 const PASSWORDS: &str = "passwords.toml";
 
-/// The files that [`write()`] creates beside the configuration.
+/// The file that [`write()`] creates beside the configuration.
 #[must_use]
-pub fn files(config: &Path) -> Vec<PathBuf> {
-    let names = certificates::FILES.into_iter().map(|(name, _)| name).chain([PASSWORDS]);
-    names.map(|name| config.with_file_name(name)).collect()
+pub fn file(config: &Path) -> PathBuf {
+    config.with_file_name(PASSWORDS)
 }
 
-/// Writes a password for each caller and a certificate for the gateways, and prints who needs which file.
+/// Writes a password for each caller and the certificates, and prints who needs which file.
 pub fn write(
     begun: &Secrets,
     configuration: &Configuration,
@@ -33,12 +31,7 @@ pub fn write(
         let entry = toml::Table::from_iter([(name.to_owned(), toml::Value::from(password))]);
         Ok(write!(lines, "{entry}")?)
     })?;
-    let passwords = configuration.path.with_file_name(PASSWORDS);
+    let passwords = file(&configuration.path);
     write_private(&passwords, &lines)?;
-    certificates::create(configuration)?;
-    begun.report(&passwords, out)?;
-    for (name, what) in certificates::FILES {
-        writeln!(out, "wrote {}: {what}", configuration.path.with_file_name(name).display())?;
-    }
-    Ok(())
+    begun.finish(configuration, &passwords, out)
 }

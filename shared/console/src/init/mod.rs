@@ -11,6 +11,7 @@ mod remove_nodes;
 pub mod secure;
 
 pub use add_hosts::{AddHostsArgs, add_hosts};
+pub use certificates::{AuthorityArgs, CertificatesArgs};
 pub use remove_nodes::remove_nodes;
 
 use anyhow::{Context, ensure};
@@ -19,6 +20,7 @@ use node::{Configuration, console_name};
 use nodes::{PlannedNode, nodes_of_host, write_process};
 use ports::PortChooser;
 use rand::Rng as _;
+use secure::Secrets;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
@@ -41,7 +43,7 @@ pub struct LayoutArgs {
     #[arg(long, value_enum, default_value_t = Shape::Development)]
     pub shape: Shape,
     /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all
-    /// run on this machine.
+    /// run on this machine. With this option, the cluster gets keys, passwords and certificates.
     #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = parse_host)]
     pub hosts: Vec<String>,
     /// The transport between nodes. Most clouds and container networks need unicast:
@@ -63,8 +65,6 @@ impl LayoutArgs {
 pub struct Layout<'a> {
     /// See [`cluster::Schema::name`].
     pub application: Option<&'a str>,
-    /// The cluster's name.
-    pub name: &'a str,
     /// Which nodes share a process.
     pub shape: Shape,
     /// One host per process. If empty, everything runs on this machine.
@@ -73,12 +73,8 @@ pub struct Layout<'a> {
     pub transport: Transport,
     /// The value of `cluster.data`.
     pub data: &'a str,
-    /// The TOML line that sets `network.key`, if any.
-    pub network_key: Option<&'a str>,
-    /// Additional TOML sections to insert before the nodes.
-    pub sections: &'a str,
-    /// Whether gateways serve clients only over TLS, with the certificate that [`callers::write`] makes.
-    pub has_tls: bool,
+    /// The secrets that the configuration names.
+    pub secrets: Option<&'a Secrets>,
     /// The file with API keys, if there is a web node.
     pub web_keys: Option<&'a str>,
 }
@@ -130,6 +126,28 @@ pub fn start_command(configuration: &Configuration, process: &str) -> String {
         ),
         None => format!("systemctl enable --now lockstep@{process}"),
     }
+}
+
+/// Prints the steps from a new configuration for dedicated hosts to a running cluster.
+pub fn print_next_steps(
+    configuration: &Configuration,
+    hosts: &[String],
+    out: &mut impl std::io::Write,
+) -> anyhow::Result<()> {
+    writeln!(out, "{}", prometheus::write(configuration, None)?)?;
+    if let Some(next_steps) = next_steps_in_container() {
+        return Ok(writeln!(out, "{next_steps}")?);
+    }
+    let (file, is_exchange) = (configuration.path.display(), configuration.schema().name().is_none());
+    let place = if is_exchange { "/etc/lockstep on every host" } else { "every host" };
+    writeln!(out, "copy {file} and the files for the hosts to {place}, and start there:")?;
+    // A standalone web node is an extra process at the end of the list, and runs on the first host. So append the
+    // first host again when pairing processes with hosts.
+    for (process, host) in configuration.process_names().iter().zip(hosts.iter().chain(hosts.first())) {
+        writeln!(out, "{host}: {}", start_command(configuration, process))?;
+    }
+    let found = "then found the cluster, once, on the host of a supervisor: lockstep found".to_owned();
+    Ok(writeln!(out, "{}", console_name::apply(found))?)
 }
 
 /// The name of the TOML key that sets the address at which a gateway listens for clients.
@@ -186,9 +204,7 @@ fn network_section(cluster: Layout<'_>) -> String {
         });
         keys.push("# listen = \"0.0.0.0\"  # if a host's address is translated, or changes");
     }
-    let without = (!hosts.is_empty())
-        .then_some("# key = \"cluster.key\" # authenticates the nodes: docs/guides/security.md");
-    keys.extend(cluster.network_key.or(without));
+    keys.extend(cluster.secrets.and_then(|secrets| secrets.network_key.as_deref()));
     if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
 }
 
@@ -210,7 +226,9 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
         }
     };
     let mut text = format!("{guarantee}\n# docs/reference/configuration.md has every key.\n\n");
-    let name = cluster.name;
+    // The name keeps a cluster from restoring another's backup, and from accepting its operators' signatures.
+    let name =
+        format!("{}-{:08x}", cluster.application.map_or("exchange", |_| "cluster"), rand::random::<u32>());
     let (tag, last_line) = match cluster.application {
         Some(application) => ("APP", format!("application = {}", toml::Value::from(application))),
         None => (
@@ -246,13 +264,17 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
         write!(text, "\n{section}\n{keys}")?;
     }
     if !is_for_development {
-        writeln!(text, "\n[log]")?;
+        writeln!(
+            text,
+            "\n[log]\n# Each request waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts."
+        )?;
     }
-    text += cluster.sections;
-    if cluster.has_tls {
-        text += &certificates::section();
+    text.extend(cluster.secrets.map(|secrets| &*secrets.sections));
+    let has_tls = cluster.secrets.is_some_and(|secrets| secrets.has_tls);
+    if has_tls {
+        text += &certificates::sections(cluster.web_keys.is_some());
     }
-    let clients_key = clients_key(cluster.application, cluster.has_tls);
+    let clients_key = clients_key(cluster.application, has_tls);
     for node in &nodes {
         node.write(&mut text, clients_key, cluster.web_keys.unwrap_or_default(), &mut ports)?;
     }

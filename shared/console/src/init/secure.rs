@@ -1,9 +1,12 @@
-//! Generates what `init --secure` adds for every application: a unique cluster name, a cluster key, a first
-//! operator, and a password for each client.
+//! Generates the secrets that `init` writes for every application: a cluster key, a first operator, a password for
+//! each client, and certificates.
 
+use super::LayoutArgs;
+use super::certificates::{self, AuthorityArgs};
 use crate::operator::write_new_key;
 use anyhow::{Context, ensure};
 use authentication::credentials::{self, HashingCost};
+use node::Configuration;
 use std::fs::Permissions;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,43 +17,57 @@ use zeroize::Zeroizing;
 /// The options of `init` that concern security.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SecureArgs {
-    /// Also write a cluster key, a first operator and passwords, and give the cluster a name of its own.
+    /// Write a cluster key, a first operator and passwords also for a cluster on this machine. With --hosts they
+    /// are always written, as are certificates.
     #[arg(long)]
     secure: bool,
-    /// The name of that operator.
-    #[arg(long, value_name = "NAME", default_value = "admin", value_parser = crate::operator::name, requires = "secure")]
-    operator: OperatorName,
+    /// The name of that operator, by default admin. It implies --secure.
+    #[arg(long, value_name = "NAME", value_parser = crate::operator::name)]
+    operator: Option<OperatorName>,
 }
 
 /// The paths of the generated secret files, and the configuration snippets that refer to them.
 #[derive(Debug)]
 pub struct Secrets {
-    /// The cluster's name.
-    pub name: String,
-    /// The TOML line that sets `network.key`.
-    pub network_key: String,
+    /// The TOML line that sets `network.key`. Aeron cannot use one.
+    pub(super) network_key: Option<String>,
+    /// Whether clients connect with TLS.
+    pub(super) has_tls: bool,
     /// The sections for the operator and the passwords.
-    pub sections: String,
+    pub(super) sections: String,
     cluster_key: PathBuf,
     operator_key: PathBuf,
     credentials: PathBuf,
 }
 
 impl SecureArgs {
-    /// With `--secure`, writes the cluster key and the operator key, which must exist before the configuration
-    /// is generated. It fails first if any file would be overwritten, including those that the application
-    /// will write `later`.
+    /// Acts as if `--secure` had been given.
+    #[must_use]
+    pub fn required(&self) -> Self {
+        Self { secure: true, ..self.clone() }
+    }
+
+    /// If the cluster is to have secrets, writes the cluster key and the operator key, which must exist before the
+    /// configuration is generated. It fails first if any file would be overwritten, including the `passwords` that
+    /// the application will write later.
     pub fn begin(
         &self,
+        layout: &LayoutArgs,
         config: &Path,
         application: Option<&str>,
-        later: &[PathBuf],
+        passwords: &Path,
     ) -> anyhow::Result<Option<Secrets>> {
-        if !self.secure {
+        let is_on_network = !layout.hosts.is_empty();
+        if !self.secure && self.operator.is_none() && !is_on_network {
             return Ok(None);
         }
+        let has_tls = is_on_network || application.is_some();
         let own = ["key", "operator.key", "credentials"].map(|ending| config.with_extension(ending));
-        for path in std::iter::once(config).chain(own.iter().chain(later).map(PathBuf::as_path)) {
+        let certificates: Vec<_> =
+            certificates::files(config).filter(|_| has_tls).map(|(path, _)| path).collect();
+        for path in
+            [config, passwords].into_iter().chain(own.iter().chain(&certificates).map(PathBuf::as_path))
+        {
             ensure!(
                 path.symlink_metadata().is_err(),
                 "{} exists already: move it away, or name a file in another folder with --config",
@@ -60,18 +77,23 @@ impl SecureArgs {
         let [cluster_key, operator_key, credentials] = own;
         let quoted =
             |path: &Path| toml::Value::from(&*path.file_name().unwrap_or_default().to_string_lossy());
-        let entry = write_new_key(self.operator, &operator_key)?;
-        write_for_nodes(
-            &cluster_key,
-            &format!("{:032x}{:032x}\n", rand::random::<u128>(), rand::random::<u128>()),
-        )?;
-        let (kind, may) = match application {
-            Some(_) => ("cluster", vec!["nodes", "recovery"]),
-            None => ("exchange", vec!["market", "money", "members", "nodes", "recovery"]),
+        let operator = self.operator.map_or_else(|| crate::operator::name("admin"), Ok)?;
+        let entry = write_new_key(operator, &operator_key)?;
+        let has_key = !layout.transport.is_aeron();
+        if has_key {
+            write_for_nodes(
+                &cluster_key,
+                &format!("{:032x}{:032x}\n", rand::random::<u128>(), rand::random::<u128>()),
+            )?;
+        }
+        let may: &[&str] = match application {
+            Some(_) => &["nodes", "recovery"],
+            None => &["market", "money", "members", "nodes", "recovery"],
         };
         Ok(Some(Secrets {
-            name: format!("{kind}-{:08x}", rand::random::<u32>()),
-            network_key: format!("key = {}   # authenticates the nodes", quoted(&cluster_key)),
+            network_key: has_key
+                .then(|| format!("key = {}   # authenticates the nodes", quoted(&cluster_key))),
+            has_tls,
             sections: format!(
                 "\n[fix]\ncredentials = {} # `lockstep credential` makes a line for it\n\n\
                  # `lockstep operator` makes further ones. docs/guides/security.md says how to require two of them.\n\
@@ -99,24 +121,39 @@ impl Secrets {
         clients: impl IntoIterator<Item = &'a String>,
         mut store: impl FnMut(&str, &str) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let mut hashes = String::new();
+        let mut hashes = "# A line for each client, made by `lockstep credential`.\n".to_owned();
         for name in clients {
             let secret = credentials::random_password();
             hashes += &credentials::line(name, &secret, HashingCost::LIGHT)?;
             store(name, &Zeroizing::new(secret.expose().escape_ascii().to_string()))?;
         }
-        write_for_nodes(&self.credentials, &hashes)
+        write_for_nodes(&self.credentials, &node::console_name::apply(hashes))
     }
 
-    /// Prints who needs each of the files. `passwords` is where the application has stored the passwords.
-    pub fn report(&self, passwords: &Path, out: &mut impl Write) -> anyhow::Result<()> {
-        for (path, what) in [
-            (self.cluster_key.as_path(), "the cluster key, for every host"),
-            (self.credentials.as_path(), "the hashes of the passwords, for every host"),
-            (passwords, "a password for each client, and for no host"),
-            (self.operator_key.as_path(), "the first operator's --key, for that person, and for no host"),
-        ] {
+    /// Writes the certificates, and prints who needs each of the files. `passwords` is where the application has
+    /// stored the passwords.
+    pub fn finish(
+        &self,
+        configuration: &Configuration,
+        passwords: &Path,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
+        if self.has_tls {
+            certificates::create(configuration, &AuthorityArgs::default(), Vec::new())?;
+        }
+        let key =
+            self.network_key.as_ref().map(|_| (self.cluster_key.clone(), "the cluster key, for every host"));
+        let others = [
+            (self.credentials.clone(), "the hashes of the passwords, for every host"),
+            (passwords.to_owned(), "a password for each client, and for no host"),
+            (self.operator_key.clone(), "the first operator's --key, for that person, and for no host"),
+        ];
+        let certificates = certificates::files(&configuration.path).filter(|_| self.has_tls);
+        for (path, what) in key.into_iter().chain(others).chain(certificates) {
             writeln!(out, "wrote {}: {what}", path.display())?;
+        }
+        for refusal in configuration.refusals(&configuration.nodes) {
+            writeln!(out, "nodes will refuse to start: {refusal}")?;
         }
         Ok(())
     }

@@ -57,7 +57,12 @@ impl Configuration {
     /// The host part of a node's `address` as written in the file: a name or an IP address.
     #[must_use]
     pub fn host_of(&self, node: &NodeEntry) -> String {
-        let host = IpAddr::V4(*node.address.ip());
+        self.host_at(node, IpAddr::V4(*node.address.ip()))
+    }
+
+    /// One of a node's IP addresses as written in the file: a name, or that address.
+    #[must_use]
+    pub fn host_at(&self, node: &NodeEntry, host: IpAddr) -> String {
         self.extensions.host_names.names.get(&(node.id, host)).cloned().unwrap_or_else(|| host.to_string())
     }
 

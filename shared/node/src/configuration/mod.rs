@@ -13,6 +13,8 @@
 mod address;
 mod archive;
 mod event_journals;
+mod exceptions;
+mod exposure;
 mod host_names;
 mod local_events;
 mod network;
@@ -51,6 +53,8 @@ pub use crate::exchange::{
         PermissionEntry, SessionEntry, SessionLimits, ShareDeposit,
     },
 };
+pub use exceptions::Exceptions;
+pub use exposure::Concession;
 pub use operators::{KEY_LEN, OperatorEntry, Operators};
 pub use processes::ProcessEntry;
 pub use publishers::{FeedFormat, PublisherSettings};
@@ -210,6 +214,8 @@ pub struct Extensions {
     /// `timing.max_order_age`: how long an order may take from its arrival at a gateway until it is
     /// sequenced.
     pub max_order_age: Nanos,
+    /// The protections that the operator has given up.
+    pub exceptions: Exceptions,
     /// `operators.open`: whether anyone may give commands although the cluster once had operators.
     pub admits_everyone: bool,
     /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures

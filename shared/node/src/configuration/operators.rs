@@ -40,7 +40,7 @@ impl Operators {
             keys.len() < 2
         })?;
         Some(if self.entries.is_empty() {
-            "no [[operator]] is left, so no one can give a command: add one, or set operators.open to admit everyone".to_owned()
+            "no [[operator]] is left, so no one can give a command: add one. On loopback, operators.open admits everyone".to_owned()
         } else {
             format!(
                 "\"{permission}\" needs two operators, and fewer than two may do that: its commands wait until you add an [[operator]]"
@@ -53,7 +53,7 @@ impl Operators {
     /// # Errors
     /// The file cannot be read or parsed.
     pub fn listed_in(path: &Path) -> Result<Self, ConfigurationError> {
-        let file = source::parse(path, &source::normalize(&source::load(path)?))?;
+        let file: File = source::parse(path, &source::normalize(&source::load(path)?))?;
         let entries = file.operator.iter().filter_map(|listed| entry_of(listed.get_ref()).ok()).collect();
         Ok(Self { entries, two: file.operators.two })
     }

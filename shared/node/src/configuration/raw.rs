@@ -147,7 +147,8 @@ section! {
         max_datagram: Option<Size>,
         /// Processes of one host exchange messages through `/dev/shm`.
         shared_memory: bool = false,
-        /// The file with the cluster key, which authenticates the nodes.
+        /// The file with the cluster key, which authenticates the nodes and encrypts their traffic. Required
+        /// beyond loopback.
         key: Option<PathBuf>,
         /// The IP address that nodes bind, if not the one in their `address`. Use `"0.0.0.0"` in containers
         /// and behind NAT.
@@ -280,7 +281,7 @@ section! {
     /// `[backup]`: see [Backup and restore](../../guides/backup-and-restore.md).
     Backup {
         /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted,
-        /// or `"s3://bucket/folder"`.
+        /// or `"s3://bucket/folder"`. Begin the backup there once, with `lockstep backup`.
         to: Option<String>,
         /// The interval between backups: 1s or more.
         every: Duration = "15min",
@@ -291,8 +292,8 @@ section! {
     Operators {
         /// The permissions that need a second operator, as in `["recovery"]`.
         two: Vec<OperatorPermission>,
-        /// Lets anyone give commands again in a cluster that once had operators. It cannot be combined with an
-        /// `[[operator]]`.
+        /// Lets anyone give commands again in a cluster that once had operators. It works only on loopback, and
+        /// cannot be combined with an `[[operator]]`.
         open: bool = false,
     }
 }
@@ -400,7 +401,8 @@ section! {
         failed_logons: u32 = 5,
         /// How long a client locked out by `failed_logons` waits for each further attempt: 1s to 1h.
         failed_logon_wait: Duration = "30s",
-        /// The file with the clients' passwords. Without it no client needs one.
+        /// The file with the clients' passwords. Without it no client needs one, which is allowed only on
+        /// loopback or with required client certificates.
         credentials: Option<PathBuf>,
         /// See `[fix.tls]`.
         tls: Option<Spanned<Tls>>,
@@ -599,7 +601,7 @@ pub(crate) struct Node {
     /// Loggers: `false` disables the event journal. At least two loggers must keep one; a cluster's only
     /// logger must too.
     pub(crate) events: Option<bool>,
-    /// Gateways: where clients connect.
+    /// Gateways: where clients connect without TLS. Beyond loopback, use `fix_tls`.
     /// For a service, write `clients`.
     #[serde(alias = "clients")]
     pub(crate) fix: Option<HostPort>,

@@ -2,8 +2,7 @@
 //! misspelt key.
 
 use super::ConfigurationError;
-use super::raw::File;
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
@@ -38,10 +37,10 @@ pub(super) fn load(path: &Path) -> Result<String, ConfigurationError> {
 }
 
 /// Parses the TOML without validating its values.
-pub(super) fn parse(path: &Path, text: &str) -> Result<File, ConfigurationError> {
+pub(super) fn parse<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigurationError> {
     let file = DeTable::parse(text).and_then(|mut table| {
         table.get_mut().iter_mut().for_each(|(_, value)| trim(value.get_mut()));
-        File::deserialize(Deserializer::from(table))
+        T::deserialize(Deserializer::from(table))
     });
     file.map_err(|mut error| {
         error.set_input(Some(text));

@@ -59,7 +59,7 @@ pub(super) fn configuration(
     path: &Path,
     text: &str,
 ) -> Result<Configuration, ConfigurationError> {
-    let file = source::parse(path, text)?;
+    let file: raw::File = source::parse(path, text)?;
     let source = SourceFile { path, text };
     check_application(&source, &file, schema.name())?;
     let tag = tag(&source, &file.cluster.tag)?;
@@ -91,7 +91,7 @@ pub(super) fn configuration(
     }
     let market = exchange::validate_market(&source, &file)?;
     let sessions = market.session_count();
-    let configuration = Configuration {
+    let mut configuration = Configuration {
         path: path.to_owned(),
         name,
         tag,
@@ -151,6 +151,7 @@ pub(super) fn configuration(
         instruments: market.instruments,
         extensions: super::Extensions {
             backup: super::archive::backup(&source, &file)?,
+            exceptions: super::Exceptions::load(path)?,
             admits_everyone: file.operators.open,
             fix_proxies: file.fix.proxies.clone(),
             web_proxies: file.web.proxies.clone(),
@@ -185,6 +186,8 @@ pub(super) fn configuration(
             reachability,
         },
     };
+    // Running supervisors reload this setting, so their refusal to start without operators does not cover it.
+    configuration.extensions.admits_everyone &= configuration.is_on_loopback();
     exchange::check_founding(&source, &configuration)?;
     Ok(configuration)
 }

@@ -138,8 +138,14 @@ impl StatusCollector {
         Ok(())
     }
 
-    /// Encodes the metrics for faults that do not stop an engine: a failed snapshot, panics and lost timers.
+    /// Encodes the metrics for faults that do not stop an engine: an incomplete upgrade, a failed snapshot,
+    /// panics and lost timers.
     fn engine_faults(&self, metrics: &mut MetricEncoder<'_>) -> fmt::Result {
+        metrics.gauge(
+            "lockstep_engine_upgrade_incomplete",
+            "1 while this engine knows newer rules than the active ones. `lockstep status` names the command that activates them.",
+            self.probe.health.is_upgrade_incomplete.load(Ordering::Relaxed),
+        )?;
         metrics.gauge(
             "lockstep_engine_snapshot_failing",
             "1 if this engine could not write its last snapshot, or could not read it back: `lockstep status` says why.",

@@ -235,7 +235,15 @@ fn mistakes_in_a_network_without_multicast_are_named() {
 
 #[test]
 fn the_example_of_ten_hosts_is_valid() {
-    assert_eq!(parse(include_str!("../../../../deploy/examples/ten-hosts.toml")).unwrap().nodes.len(), 13);
+    // The key's file exists only on the hosts.
+    let text =
+        include_str!("../../../../deploy/examples/ten-hosts.toml").replace("key = \"cluster.key\"", "");
+    let cluster = parse(&text).unwrap();
+    let refusals = cluster.refusals(&cluster.nodes);
+    assert!(
+        cluster.nodes.len() == 13 && refusals.len() == 2 && refusals[1].contains("[[operator]]"),
+        "{refusals:?}"
+    );
 }
 
 /// The default cluster without its nodes of this role, and with more text at its end.

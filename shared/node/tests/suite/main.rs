@@ -5,6 +5,7 @@
 mod common;
 mod comparison;
 mod configuration;
+mod exposure;
 mod founding;
 mod processes;
 mod schedules;

@@ -28,6 +28,7 @@ impl StatusBoard {
                 let names = |nodes: &[NodeId]| nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
                 json!({ "loggers": names(&voters.loggers), "supervisors": names(&voters.supervisors) })
             }),
+            "notes": self.notices(),
             "network": self.network_document(now),
             "nodes": self.configuration.nodes.iter().map(|node| self.node(node, now)).collect::<Vec<_>>(),
         })

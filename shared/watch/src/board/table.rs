@@ -51,6 +51,9 @@ impl StatusBoard {
                 let _ = writeln!(table, "WARNING: {}: {warning}", node.name);
             }
         }
+        for notice in self.notices() {
+            let _ = writeln!(table, "note: {notice}");
+        }
         if let Some(voters) = self.voters() {
             let names =
                 |nodes: &[NodeId]| nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(", ");

@@ -1,4 +1,4 @@
-//! The backup of an earlier log keeps empty loggers from beginning a new one, and holds up nothing else.
+//! Empty loggers begin a log only on an operator's order, which one supervisor spreads to the others.
 
 use sim::Simulation;
 use sim::plan::Plan;
@@ -15,18 +15,18 @@ fn reaches(simulation: &mut Simulation, condition: impl Fn(&Simulation) -> bool)
 }
 
 #[test]
-fn no_fault_lets_a_new_log_begin_before_it_is_allowed() {
+fn no_fault_lets_a_new_log_begin_before_one_supervisor_has_the_order() {
     for seed in 0..RUNS {
         let plan = Plan::of(seed);
         let faults_end = plan.fault_period;
         let mut simulation = Simulation::new(plan);
-        simulation.set_may_begin_log(false);
+        simulation.set_founders(0);
         let has_epoch = |simulation: &Simulation| {
             simulation.decisions().is_some_and(|decisions| decisions.highest_grant().is_some())
         };
         reaches(&mut simulation, |simulation| has_epoch(simulation) || simulation.now() > faults_end);
         assert!(!has_epoch(&simulation) && simulation.reports() == 0, "seed {seed}");
-        simulation.set_may_begin_log(true);
+        simulation.set_founders(1);
         assert!(reaches(&mut simulation, |simulation| simulation.reports() > 0), "seed {seed}");
     }
 }

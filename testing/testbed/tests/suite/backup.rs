@@ -194,8 +194,8 @@ fn the_check_of_a_backup_fails_whichever_file_is_missing_or_damaged() {
 #[test]
 fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_continues() {
     let mut hosts = Hosts::new(3, &format!("{SMALL_SEGMENTS}{SCHEDULE}"));
-    std::fs::create_dir(hosts.path("copy")).unwrap();
     hosts.start_all();
+    begin_backup(&hosts);
     let highest = |hosts: &Hosts, metric| {
         (1..=3).filter_map(|host| hosts.metric(&format!("supervisor-{host}"), metric)).fold(0.0, f64::max)
     };
@@ -223,12 +223,17 @@ fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_con
 const SCHEDULE: &str = "[backup]\nto = \"copy\"\nevery = \"1s\"\n";
 const OTHER_LOG: &str = "lockstep_backup_of_other_log";
 
+/// Takes the first backup in `copy`. The schedule may lock that directory as soon as it holds a segment.
+fn begin_backup(hosts: &Hosts) {
+    wait::until("an operator begins a backup", || hosts.try_console("backup --to copy").is_ok());
+}
+
 /// Returns a stopped cluster that has lost all its data, and the orders that its backup `copy` holds.
 fn lost_cluster_with_backup(count: usize) -> (Hosts, Vec<String>) {
     let mut hosts = Hosts::new(count, SCHEDULE);
-    std::fs::create_dir(hosts.path("copy")).unwrap();
     hosts.start_all();
     let orders = hosts.place(1, "kept", 1);
+    begin_backup(&hosts);
     wait::until("the order is in the backup", || {
         hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(&orders[0]))
     });
@@ -236,26 +241,15 @@ fn lost_cluster_with_backup(count: usize) -> (Hosts, Vec<String>) {
     (hosts, orders)
 }
 
-/// Starts all hosts, and waits until every supervisor says that it begins no log.
-fn start_beside_backup(hosts: &mut Hosts, count: usize) {
-    (1..=count).for_each(|host| hosts.start(host));
-    for host in 1..=count {
-        wait::until("the backup is found", || {
-            assert!(!hosts.is_ready("gateway-1"), "an empty cluster serves clients");
-            hosts.metric(&format!("supervisor-{host}"), OTHER_LOG) == Some(1.0)
-        });
-    }
-    wait::until("the status shows both remedies", || {
-        let status = hosts.console("status --once");
-        status.contains("`lockstep restore --from") && status.contains("start afresh on purpose")
-    });
-    assert!(hosts.status()["leader"].is_null());
-}
-
 #[test]
-fn empty_hosts_begin_no_log_beside_a_backup_and_can_then_be_restored() {
+fn empty_hosts_are_not_founded_beside_a_backup_and_can_be_restored() {
     let (mut hosts, orders) = lost_cluster_with_backup(3);
-    start_beside_backup(&mut hosts, 3);
+    hosts.start_unfounded();
+    let refused = hosts.try_console("found").unwrap_err();
+    assert!(
+        refused.contains("`lockstep restore --from copy") && refused.contains("start afresh on purpose"),
+        "{refused}"
+    );
     hosts.stop_all();
     hosts.console("restore --from copy --accept-loss --logger logger-2");
     hosts.start_all();
@@ -264,25 +258,27 @@ fn empty_hosts_begin_no_log_beside_a_backup_and_can_then_be_restored() {
 }
 
 #[test]
-fn a_new_log_begins_once_the_backup_is_moved_away_and_pages_if_that_backup_returns() {
+fn a_cluster_is_founded_once_the_backup_is_moved_away_and_pages_if_that_backup_returns() {
     for is_renamed in [false, true] {
         let (mut hosts, orders) = lost_cluster_with_backup(1);
-        // A second `init --secure` would give the cluster another name.
+        // A second `init` would give the cluster another name.
         if is_renamed {
             let text = std::fs::read_to_string(hosts.path("cluster.toml")).unwrap();
             let before = text.lines().find(|line| line.starts_with("name = ")).unwrap();
             let renamed = text.replacen(before, "name = \"renamed\"", 1);
             std::fs::write(hosts.path("cluster.toml"), renamed).unwrap();
         }
-        start_beside_backup(&mut hosts, 1);
-        hosts.stop_all();
+        let expect_refusals = |hosts: &Hosts, words: &str| {
+            for refused in ["found", "up"].map(|command| hosts.try_console(command).unwrap_err()) {
+                assert!(refused.contains(words), "{refused}");
+            }
+        };
+        expect_refusals(&hosts, "backup.to holds an earlier log");
         std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
-        hosts.start(1);
-        wait::until("the status explains the wait", || {
-            hosts.console("status --once").contains("mount its storage")
-        });
+        expect_refusals(&hosts, "mount its storage");
         std::fs::create_dir(hosts.path("copy")).unwrap();
-        hosts.settle();
+        hosts.console("found");
+        hosts.start_all();
         assert_eq!(hosts.count_open(1, &orders), 0);
         assert_eq!(hosts.metric("supervisor-1", OTHER_LOG), Some(0.0));
 
@@ -298,26 +294,23 @@ fn a_new_log_begins_once_the_backup_is_moved_away_and_pages_if_that_backup_retur
 }
 
 #[test]
-fn no_supervisor_backs_up_to_a_bare_mount_point_until_an_operator_begins_a_backup_there() {
+fn no_supervisor_backs_up_to_an_empty_directory_until_an_operator_begins_a_backup_there() {
     let mut hosts = Hosts::new(3, SCHEDULE);
-    std::fs::create_dir(hosts.path("copy")).unwrap();
-    hosts.start_all();
-    let knows = |host| hosts.path(&format!("data/supervisor-{host}/backed-up-to")).exists();
-    wait::until("all supervisors know of the backup", || (1..=3).all(knows));
-    hosts.stop_all();
-    std::fs::rename(hosts.path("copy"), hosts.path("unmounted")).unwrap();
     std::fs::create_dir(hosts.path("copy")).unwrap();
     hosts.start_all();
     let pages = || {
         (1..=3)
             .any(|host| hosts.metric(&format!("supervisor-{host}"), "lockstep_backup_vanished") == Some(1.0))
     };
-    wait::until("the missing backup is reported", pages);
+    let is_shown = || hosts.console("status --once").contains("backup.to holds no backup");
+    wait::until("the missing backup is reported", || pages() && is_shown());
     assert!(!hosts.path("copy/log").exists());
-    wait::until("an operator begins a backup", || hosts.try_console("backup --to copy").is_ok());
+    begin_backup(&hosts);
     let order = hosts.place(1, "later", 1).remove(0);
     wait::until("the schedule continues", || {
-        !pages() && hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(&order))
+        !pages()
+            && !is_shown()
+            && hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(&order))
     });
 }
 
@@ -337,22 +330,6 @@ fn a_backup_and_a_restored_log_are_packed_and_a_saved_seal_still_holds() {
         let version = std::fs::read(hosts.files(journal, ".seg").last().unwrap()).unwrap()[8];
         assert_eq!(version, 2, "{journal} is not packed");
     }
-}
-
-#[test]
-fn a_new_log_begins_a_minute_after_its_backups_destination_was_first_unreachable() {
-    let (mut hosts, _) = lost_cluster_with_backup(1);
-    std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
-    std::fs::write(hosts.path("copy"), "not a directory").unwrap();
-    let clock = node::Clock::start();
-    let began = clock.now();
-    hosts.start(1);
-    hosts.wait_for_log(1, "cannot see whether backup.to holds an earlier log");
-    hosts.console("status --until settled --patience 180");
-    assert!(clock.now().since(began) >= wire::Nanos::from_millis(60_000));
-    std::fs::remove_file(hosts.path("copy")).unwrap();
-    std::os::unix::fs::symlink("earlier", hosts.path("copy")).unwrap();
-    wait::until("the other log is reported", || hosts.metric("supervisor-1", OTHER_LOG) == Some(1.0));
 }
 
 #[test]
@@ -556,9 +533,8 @@ fn the_archive_alone_restores_a_cluster_and_no_empty_one_opens_beside_it() {
     lose_all_data(&mut hosts);
     let archived = hosts.files("store/logger-1/log", ".seg");
 
-    hosts.start(1);
-    hosts.wait_for_log(1, "or use `lockstep restore`");
-    assert!(!hosts.is_ready("gateway-1"));
+    hosts.start_unfounded();
+    assert!(hosts.try_console("found").unwrap_err().contains("archive.directory holds an earlier log"));
     hosts.kill(1);
     hosts.console("restore --from store --accept-loss");
     hosts.start_all();

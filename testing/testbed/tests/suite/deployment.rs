@@ -48,6 +48,11 @@ fn the_guide_grows_one_host_to_five_replaces_one_and_removes_two_while_a_client_
 }
 
 #[test]
+fn the_refusals_lead_from_the_smallest_file_to_a_cluster_that_a_stranger_can_neither_change_nor_read() {
+    deploy("refusals");
+}
+
+#[test]
 fn a_healthy_majority_trades_on_a_network_that_fails_in_part_and_the_operator_is_told() {
     deploy("network");
 }

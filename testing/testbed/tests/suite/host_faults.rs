@@ -25,6 +25,7 @@ impl Host {
     fn start(prepare: &str, errors: Stdio) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let config = LocalPlan::of(Shape::Development).write(directory.path()).unwrap();
+        node::FoundingOrder::of(&Configuration::load(&config).unwrap()).give().unwrap();
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("{prepare} && exec \"$0\" node --node host-1")]).arg(lockstep());
         let process = shell.current_dir(directory.path()).stderr(errors).spawn().unwrap();

@@ -32,6 +32,7 @@ mod event_journals;
 mod failover;
 mod fix_client;
 mod followers;
+mod founding;
 mod full_disk;
 mod given_up_history;
 mod guards;

@@ -50,8 +50,9 @@ fn trade(configuration: &Configuration) {
 fn loggers_keep_their_incarnations_after_all_processes_are_killed_without_a_power_cut() {
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::tempdir().unwrap();
-    let configuration =
-        Configuration::load(&cluster_plan(FAILOVER).write(directory.path()).unwrap()).unwrap();
+    let mut plan = cluster_plan(FAILOVER);
+    plan.more += "\n[log]\ndurability = \"written\"\n";
+    let configuration = Configuration::load(&plan.write(directory.path()).unwrap()).unwrap();
     assert_eq!(configuration.log.durability, Durability::Written);
     let shutdown = Shutdown::default();
     let mut cluster = LocalCluster::start(configuration.clone(), binaries()).unwrap();

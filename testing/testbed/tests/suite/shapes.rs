@@ -178,13 +178,17 @@ fn up_starts_after_a_crash_of_the_machine_or_names_the_command_and_refuses_to_ru
         let config = installed.folder().join("cluster.toml");
         change_ports(&config);
         let text = std::fs::read_to_string(&config).unwrap();
-        std::fs::write(
-            &config,
-            text.replace("durability = \"synced\"", &format!("durability = \"{durability}\"")),
-        )
-        .unwrap();
+        std::fs::write(&config, text.replace("[log]\n", &format!("[log]\ndurability = \"{durability}\"\n")))
+            .unwrap();
         let (up, _) = installed.up();
         assert!(run("up").unwrap_err().contains("another `lockstep up` runs"));
+        let status = run("status --until up").unwrap();
+        assert_eq!(
+            status.contains("note: log.durability is \"written\""),
+            durability == "written",
+            "{status}"
+        );
+        assert!(status.contains("note: no backup is scheduled") && !status.contains("upgrade"), "{status}");
         run("order --session CLIENT1 --id before buy AMZN 1 223").unwrap();
         let last_line = |line: &str| run(line).unwrap_err().lines().last().unwrap().to_owned();
         assert!(last_line("halt AMZN --by anna --why test").contains("add --yes"));
@@ -290,21 +294,13 @@ fn every_program_says_its_version() {
 }
 
 #[test]
-fn init_lists_what_is_open_and_a_secure_cluster_needs_its_password_and_its_operators_key() {
+fn a_secure_cluster_on_this_machine_needs_its_password_and_its_operators_key() {
     let run = |installed: &Installation, line: &str| {
         let done = installed.command(&line.split(' ').collect::<Vec<_>>()).output().unwrap();
         (done.status.success(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
     };
-    let hosts = "init --shape three-hosts --hosts 10.0.0.1,10.0.0.2,10.0.0.3";
-    for (option, expected) in [("", true), (" --secure", false)] {
-        let (is_written, printed) = run(&Installation::new(), &format!("{hosts}{option}"));
-        let listed =
-            ["no [[operator]]", "no network.key", "no fix.credentials"].map(|open| printed.contains(open));
-        assert!(is_written && listed == [expected; 3] && printed.contains("fix_tls"), "{printed}");
-    }
-
     let installed = Installation::new();
-    assert!(!run(&installed, "init --secure --transport aeron").0);
+    assert!(!run(&installed, "init --shape three-hosts --hosts 10.0.0.1").0);
     assert_eq!(std::fs::read_dir(installed.folder()).unwrap().count(), 0, "a refusal leaves no key");
     assert!(run(&installed, "init --secure --operator anna").0);
     change_ports(&installed.folder().join("cluster.toml"));

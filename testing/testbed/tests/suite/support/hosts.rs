@@ -3,7 +3,7 @@
 use super::client::{Client, value};
 use super::lockstep;
 use launcher::{LocalPlan, Shape, metrics};
-use node::Configuration;
+use node::{Configuration, FoundingOrder};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub(crate) struct Hosts {
 }
 
 impl Hosts {
-    /// Describes one host or three, with more sections. Nothing is started. Addresses are written as `host-N.test`.
+    /// Describes and founds one host or three, with more sections. Nothing is started. Addresses are written as `host-N.test`.
     pub(crate) fn new(count: usize, more: &str) -> Self {
         Self::with_webs(count, 0, more)
     }
@@ -72,6 +72,7 @@ impl Hosts {
             .arg("-ldl");
         assert!(compiler.status().expect("Rust links with `cc`, so it is installed").success());
         let configuration = Configuration::parse(&path, &text).unwrap();
+        FoundingOrder::of(&configuration).give().unwrap();
         let hosts = Self { configuration, count, processes: BTreeMap::new(), directory };
         (1..=count.max(plan.webs)).for_each(|host| hosts.set_address(host, "127.0.0.1"));
         hosts
@@ -140,6 +141,19 @@ impl Hosts {
         let stopped: Vec<_> = (1..=self.count).filter(|host| !self.processes.contains_key(host)).collect();
         stopped.into_iter().for_each(|host| self.start(host));
         self.settle();
+    }
+
+    /// Starts all hosts, which are empty, and waits until they say that they begin no log.
+    pub(crate) fn start_unfounded(&mut self) {
+        (1..=self.count).for_each(|host| self.start(host));
+        wait::until("the status advises a restore, and then founding", || {
+            assert!(!self.is_ready("gateway-1"), "an empty cluster serves clients");
+            let status = self.console("status --once");
+            status
+                .find("`lockstep restore`")
+                .is_some_and(|restore| status[restore..].contains("`lockstep found`"))
+        });
+        assert!(self.status()["leader"].is_null());
     }
 
     pub(crate) fn settle(&self) {

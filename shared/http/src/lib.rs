@@ -2,6 +2,7 @@
 //!
 //! | module | what it does |
 //! |---|---|
+//! | [`cleartext`] | decides whether a URL is safe for a password, token or key |
 //! | [`client`] | sends requests, with or without TLS, within time and size limits |
 //! | [`server`] | accepts connections, with or without TLS, and limits their number and the header size |
 //! | [`monitoring`] | request metrics, request ids and the access log |
@@ -11,6 +12,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod cleartext;
 pub mod client;
 pub mod monitoring;
 pub mod openapi;

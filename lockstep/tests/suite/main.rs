@@ -4,6 +4,8 @@
 
 mod alerts;
 mod init;
+#[cfg(feature = "coordinator")]
+mod coordinate;
 mod log;
 mod orderly_market;
 mod replay;

@@ -28,13 +28,16 @@ pub struct CoordinateArgs {
     /// coordinators and clients run.
     #[arg(long, conflicts_with = "compare")]
     repair: bool,
+    /// Only check the file, without contacting a cluster.
+    #[arg(long, conflicts_with_all = ["compare", "repair"])]
+    check: bool,
     /// End when the process that has started this one ends.
     #[arg(long, hide = true)]
     with_parent: bool,
 }
 
 impl CoordinateArgs {
-    /// Runs a coordinator until the process is stopped, or performs a one-off comparison or repair.
+    /// Runs a coordinator until the process is stopped, or performs a one-off check, comparison or repair.
     ///
     /// # Errors
     /// The configuration is invalid, the clusters' books differ, or a cluster does not respond.
@@ -43,6 +46,9 @@ impl CoordinateArgs {
             node::args::end_with_parent()?;
         }
         let configuration = Configuration::read(&self.config)?;
+        if self.check {
+            return Ok(writeln!(out, "{} is valid", self.config.display())?);
+        }
         if !self.compare && !self.repair {
             let shutdown = node::args::become_service()?;
             return service::run(configuration, &shutdown);

@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! [[cluster]]
-//! urls = ["http://10.0.0.4:8081", "http://10.0.0.5:8081"]   # web nodes (`api`), in the order in which they are asked
+//! urls = ["https://10.0.0.4:8081", "https://10.0.0.5:8081"] # web nodes (`api`), in the order in which they are asked
 //! token = "5c1e…"                                          # of an API key of the coordinators' participant
 //!
 //! [[cluster]]
@@ -14,6 +14,7 @@
 //! them.
 
 use anyhow::{Context, ensure};
+use http_common::private_links::PrivateLinks;
 use serde::Deserialize;
 use std::fmt;
 use std::path::Path;
@@ -62,14 +63,14 @@ impl Configuration {
     /// The file cannot be read, is readable by others, or is not valid.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let text = secrets::read(path)?;
-        Self::parse(&text).with_context(|| format!("{}", path.display()))
+        Self::parse(&text, &PrivateLinks::from_environment()).with_context(|| format!("{}", path.display()))
     }
 
     /// Parses and validates the text.
     ///
     /// # Errors
-    /// The text is not valid. The error shows no token.
-    pub fn parse(text: &str) -> anyhow::Result<Self> {
+    /// The text is not valid, or a token would cross the network unencrypted. The error shows no token.
+    pub fn parse(text: &str, links: &PrivateLinks) -> anyhow::Result<Self> {
         // Replace the parser's error message, which would quote the file and could leak a token.
         let file: File = toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start).min(text.len());
@@ -104,6 +105,14 @@ impl Configuration {
                 anyhow::bail!("{url} is that of two clusters: each has web nodes of its own");
             }
         }
+        // Name all such URLs at once, so that one check before an upgrade finds them.
+        let mut unencrypted = Vec::new();
+        for (nth, cluster) in (1..).zip(&clusters) {
+            let field = format!("`urls` of the {nth}. [[cluster]]");
+            let errors = cluster.urls.iter().filter_map(|url| links.check(&field, url, "the token").err());
+            unencrypted.extend(errors.map(|error| error.to_string()));
+        }
+        ensure!(unencrypted.is_empty(), "{}", unencrypted.join("\n"));
         Ok(Self { clusters })
     }
 }
@@ -117,7 +126,8 @@ mod tests {
         let cluster =
             |url: &str, token: &str| format!("[[cluster]]\nurls = [\"{url}\"]\ntoken = \"{token}\"\n");
         let good = cluster("http://a:1/", " hunter2 ") + &cluster("https://b", "hunter3");
-        let parsed = Configuration::parse(&good).expect("as people save it");
+        let links = PrivateLinks::parse("a");
+        let parsed = Configuration::parse(&good, &links).expect("as people save it");
         assert_eq!(
             parsed.clusters[0],
             ClusterEntry { urls: vec!["http://a:1".into()], token: "hunter2".into() }
@@ -132,7 +142,7 @@ mod tests {
             (cluster("http://a", "hunter2") + "tokn = \"hunter2\"\n", "line 4: each [[cluster]] has"),
             (cluster("http://a", "hunter 2") + &good, "`token` is that of an API key"),
         ] {
-            let error = Configuration::parse(&text).expect_err(expected).to_string();
+            let error = Configuration::parse(&text, &links).expect_err(expected).to_string();
             assert!(error.contains(expected) && !error.contains("hunter"), "{expected:?} is not in {error}");
         }
     }

@@ -67,8 +67,8 @@ fn two_clusters_are_linked_compared_and_repaired_and_an_account_moves() {
         (cluster, url, directory)
     });
     let real = [
-        ("http://10.0.0.4:8081", &london),
-        ("http://10.0.0.5:8081", &london),
+        ("https://10.0.0.4:8081", &london),
+        ("https://10.0.0.5:8081", &london),
         ("https://frankfurt.example", &frankfurt),
         ("5c1e...", &token),
         ("77a0...", &token),

@@ -48,7 +48,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: changed passwords or certificates cannot be reloaded"
-          description: "The earlier ones stay in force, and a restart would fail. Correct the file that the log names."
+          description: "A removed token or password may still be in force, and a restart would fail. Correct the file that the log names."
           runbook: "docs/reference/runbook.md#operators-or-secrets-need-attention"
       - alert: PaymentsMismatches
         expr: payments_mismatches > 0
@@ -72,7 +72,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the provider's movements were not reconciled in the last 26 hours"
-          description: "Set reconcile_at; if it is set, the log says why the fetch fails. `lockstep payments reconcile --fetch` runs it now."
+          description: "Unless reconcile_at is off, the log says why the fetch fails. `lockstep payments reconcile --fetch` runs it now."
           runbook: "docs/reference/reconciliation.md#every-night"
       - alert: PaymentsNotCaughtUp
         expr: payments_catch_up_seconds > 900

@@ -1,5 +1,6 @@
 //! `payments.toml` and its file of secrets.
 
+use crate::exposure;
 use crate::policies::{CommissionEntry, PayOutEntry, Policies, VerificationEntry};
 use crate::shop_webhooks::addresses::{MOST_ADDRESSES, ShopAddress};
 use crate::staff::access::StaffEntry;
@@ -16,6 +17,10 @@ use std::time::Duration;
 
 /// The minimum length of a caller's token, so that it cannot be guessed.
 const SHORTEST_TOKEN: usize = 32;
+/// The default times of the nightly jobs, in UTC. The reconciliation comes first, so that the comparison
+/// covers the fees that it books.
+const RECONCILE_AT: &str = "02:00";
+const COMPARE_AT: &str = "02:30";
 
 /// The settings of the service.
 #[derive(Clone, Debug, Deserialize)]
@@ -28,9 +33,9 @@ pub struct Configuration {
     /// The address of the pages for staff.
     pub staff: Option<SocketAddr>,
     /// The time of day at which the service compares its payment records with the wallet, in UTC, such as
-    /// `02:30`.
+    /// `02:30`, or `off`.
     pub compare_at: Option<String>,
-    /// When the provider's balance transactions are fetched and reconciled each day, in UTC.
+    /// When the provider's balance transactions are fetched and reconciled each day, in UTC, or `off`.
     pub reconcile_at: Option<String>,
     /// The public URL of the `listen` address, such as `https://pay.example.com`.
     pub url: String,
@@ -146,8 +151,16 @@ impl Configuration {
     /// Reads the settings and the secrets. Paths are relative to the file.
     ///
     /// # Errors
-    /// A file cannot be read or is not valid. The message names the line or the field, and no secret.
+    /// A file cannot be read, is not valid, or would expose a secret. The message names the line or the
+    /// field, and no secret.
     pub fn load(path: &Path) -> anyhow::Result<(Self, Secrets)> {
+        let (settings, secrets) = Self::read(path)?;
+        exposure::reject(&exposure::in_commands(path, &settings, &secrets))?;
+        Ok((settings, secrets))
+    }
+
+    /// Reads and validates the files like [`Self::load`], but leaves the checks of [`exposure`] to the caller.
+    pub(crate) fn read(path: &Path) -> anyhow::Result<(Self, Secrets)> {
         let text =
             std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
         let text = text.trim_start_matches('\u{feff}');
@@ -180,11 +193,20 @@ impl Configuration {
         }
         settings.check().with_context(|| format!("{}", path.display()))?;
         let secrets = Secrets::read(&settings.secrets)?;
-        if let Some(unknown) = settings.admin_callers.iter().find(|name| !secrets.callers.contains_key(*name))
-        {
-            anyhow::bail!("{}: admin_callers names {unknown}, who is not in [callers]", path.display());
-        }
         Ok((settings, secrets))
+    }
+
+    /// Checks that the secrets file has the callers and the staff on which these settings rely.
+    pub(crate) fn check_references(&self, secrets: &Secrets) -> anyhow::Result<()> {
+        let file = self.secrets.display();
+        if let Some(unknown) = self.admin_callers.iter().find(|name| !secrets.callers.contains_key(*name)) {
+            anyhow::bail!("admin_callers names {unknown}, who is not in [callers] of {file}");
+        }
+        anyhow::ensure!(
+            self.staff.is_none() || !secrets.staff.is_empty(),
+            "{file}: there is no member of staff for the address `staff`: `lockstep payments credential NAME` makes a line for [staff]"
+        );
+        self.signed_webhooks(secrets).map(drop)
     }
 
     fn check(&mut self) -> anyhow::Result<()> {
@@ -229,20 +251,20 @@ impl Configuration {
         Policies::new(self.pay_out.as_ref(), self.commission.as_ref(), self.verification.as_ref())
     }
 
-    /// The time of the daily comparison with the wallet, in UTC.
+    /// The time of the daily comparison with the wallet, in UTC. `None` if it is turned off.
     ///
     /// # Errors
     /// `compare_at` is not a valid time of day.
     pub fn comparison_time(&self) -> anyhow::Result<Option<jiff::civil::Time>> {
-        time_of_day("compare_at", self.compare_at.as_deref())
+        time_of_day("compare_at", self.compare_at.as_deref().unwrap_or(COMPARE_AT))
     }
 
-    /// When the provider's balance transactions are fetched each day, in UTC.
+    /// When the provider's balance transactions are fetched each day, in UTC. `None` if that is turned off.
     ///
     /// # Errors
     /// `reconcile_at` is not a valid time of day.
     pub fn reconciliation_time(&self) -> anyhow::Result<Option<jiff::civil::Time>> {
-        time_of_day("reconcile_at", self.reconcile_at.as_deref())
+        time_of_day("reconcile_at", self.reconcile_at.as_deref().unwrap_or(RECONCILE_AT))
     }
 
     /// The shops' webhook endpoints, each with its signer.
@@ -283,13 +305,13 @@ impl Configuration {
     }
 }
 
-fn time_of_day(key: &str, text: Option<&str>) -> anyhow::Result<Option<jiff::civil::Time>> {
-    let time = text.map(|text| jiff::civil::Time::strptime("%H:%M", text)).transpose();
-    time.map_err(|_| anyhow::anyhow!("{key} must be a time such as \"02:30\", in UTC"))
+fn time_of_day(key: &str, text: &str) -> anyhow::Result<Option<jiff::civil::Time>> {
+    let time = (text != "off").then(|| jiff::civil::Time::strptime("%H:%M", text)).transpose();
+    time.map_err(|_| anyhow::anyhow!("{key} must be a time such as \"02:30\", in UTC, or \"off\""))
 }
 
 impl Secrets {
-    fn read(path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
         let text = secrets::read(path)?;
         // Discard the parser's error message, because it quotes the file and could leak a secret.
         let read: Self = toml::from_str(&text).map_err(|error| {

@@ -101,7 +101,7 @@ async fn metrics(State(app): State<Arc<App>>) -> String {
     );
     gauge(
         "reload_failing",
-        "1 while a changed certificate cannot be reloaded: the log says why.",
+        "1 while a changed certificate or secrets file cannot be reloaded: the log says why.",
         i64::from(node::health::this_process().is_reload_failing()),
     );
     gauge(

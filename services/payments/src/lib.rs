@@ -24,6 +24,8 @@
 //! - `decisions`: the finance team's decisions on disputes and debts
 //! - `charges`: buyers' payment attempts
 //! - `links`, `erasure`: protection of buyers' personal data
+//! - `exposure`: rejects settings that would expose a secret
+//! - `logins`: the callers and staff, reloaded when the secrets file changes
 //! - `health`: metrics and the readiness probe
 //! - `staff`: web pages for support, finance and operators
 //! - `people`, `command`: the command line
@@ -69,8 +71,10 @@ pub mod dispute;
 pub mod erasure;
 pub mod executor;
 mod exports;
+mod exposure;
 mod health;
 pub mod links;
+mod logins;
 pub mod pay_in;
 pub mod pay_out;
 mod people;

@@ -6,10 +6,11 @@ use crate::database::{Connection, Database, DatabaseError, installation};
 use crate::executor::provider_calls::Pacer;
 use crate::executor::seller_checks::CheckedSellers;
 use crate::executor::{self, App, CatchUp};
+use crate::logins::{LiveLogins, Logins};
 use crate::provider::stripe::Stripe;
+use crate::server::UnencryptedPeers;
 use crate::shop_webhooks::{delivery, events};
-use crate::staff::access::{self, Staff};
-use crate::staff::{self, Pages};
+use crate::staff::{self, Pages, access};
 use crate::time::{Time, TimeSource};
 use crate::wallet::HttpWallet;
 use crate::{api, books, comparison, erasure, health, reconciler, server};
@@ -47,14 +48,11 @@ pub fn run(
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
     let tls = settings.tls().map(|files| TlsIdentity::watch(&files)).transpose()?;
+    let peers = UnencryptedPeers::from_environment()?;
+    let guard = |address, routes| if tls.is_some() { routes } else { peers.guard(address, routes) };
+    settings.check_references(secrets)?;
     let webhooks = settings.signed_webhooks(secrets)?;
-    let members = match settings.staff {
-        Some(_) => Some(
-            Staff::new(&secrets.staff)
-                .map_err(|reason| anyhow::anyhow!("{}: {reason}", settings.secrets.display()))?,
-        ),
-        None => None,
-    };
+    let logins = LiveLogins::watch(settings, Logins::new(settings, secrets)?)?;
     let comparison_time = settings.comparison_time()?;
     let reconciliation_time = settings.reconciliation_time()?;
     let database = open_database(&settings.database, shutdown).with_context(|| {
@@ -68,15 +66,15 @@ pub fn run(
     let app = connect(settings, secrets, database, clock)?;
     // Create the staff pages before the Tokio runtime, so that they are dropped after it. Their database
     // connections own runtimes too, and Tokio panics if one runtime is dropped inside another.
-    let pages =
-        members.map(|members| Pages::new(Arc::clone(&app), members, &settings.database, tls.is_some()));
+    let pages = settings
+        .staff
+        .map(|_| Pages::new(Arc::clone(&app), logins.clone(), &settings.database, tls.is_some()));
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start threads")?;
     runtime.block_on(async {
         let listener = server::listen(settings.listen, "listen").await?;
         let monitor = RequestMonitor::default();
-        let routes =
-            api::router(Arc::clone(&app), &secrets.callers, &settings.admin_callers, &settings.database);
+        let routes = guard(settings.listen, api::router(Arc::clone(&app), logins, &settings.database));
         tokio::spawn(server::serve(listener, monitor.observe("listen", routes), tls.clone()));
         if let Some(address) = settings.metrics {
             let listener = server::listen(address, "metrics").await?;
@@ -86,7 +84,7 @@ pub fn run(
             let listener = server::listen(address, "staff").await?;
             tokio::spawn(server::serve(
                 listener,
-                monitor.observe("staff", staff::router(pages)),
+                monitor.observe("staff", guard(address, staff::router(pages))),
                 tls.clone(),
             ));
         }

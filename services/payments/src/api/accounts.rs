@@ -194,7 +194,7 @@ pub(super) async fn statement(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let (caller, now) = (api.caller(&headers)?, api.app.now());
-    if !caller.is_admin && api.callers.len() > 1 {
+    if !caller.is_admin && api.logins.current().is_shared {
         let detail = "a statement shows the payments of all callers: add this caller to admin_callers of the service's configuration";
         return Err(Problem::new(StatusCode::FORBIDDEN, "notPermitted", detail));
     }

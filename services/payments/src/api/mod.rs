@@ -19,6 +19,7 @@ mod values;
 
 use crate::database::{Connection, DatabaseError};
 use crate::executor::{App, receive};
+use crate::logins::{Caller, LiveLogins};
 use crate::provider::WebhookError;
 use crate::staff::reader::Reader;
 use axum::Router;
@@ -31,8 +32,6 @@ use in_progress::InProgress;
 use once::Request;
 use problem::Problem;
 use responses::json;
-use ring::digest::{SHA256, digest};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -43,42 +42,14 @@ const MAX_BODY: usize = 256 << 10;
 #[derive(Clone, Debug)]
 pub(crate) struct Api {
     app: Arc<App>,
-    /// The callers, keyed by the hash of their token, so that lookup timing reveals nothing about the tokens.
-    callers: Arc<BTreeMap<Vec<u8>, Caller>>,
+    logins: LiveLogins,
     in_progress: InProgress,
     /// Separate connections for long reads, which would otherwise delay payments.
     reader: Reader,
 }
 
-/// A program that may call the service.
-#[derive(Clone, Debug)]
-struct Caller {
-    name: String,
-    /// Whether this caller may read and change other callers' payments.
-    is_admin: bool,
-}
-
-impl Caller {
-    /// Whether this caller may read and change an object of `owner`. Old rows without a stored owner are open
-    /// to all callers.
-    fn may_use(&self, owner: Option<&str>) -> bool {
-        self.is_admin || owner.is_none_or(|owner| owner == self.name)
-    }
-}
-
-fn hash(text: &str) -> Vec<u8> {
-    digest(&SHA256, text.as_bytes()).as_ref().to_vec()
-}
-
 /// The routes of the service.
-pub(crate) fn router(
-    app: Arc<App>,
-    callers: &BTreeMap<String, String>,
-    admins: &[String],
-    database: &str,
-) -> Router {
-    let caller = |name: &String| Caller { name: name.clone(), is_admin: admins.contains(name) };
-    let callers = callers.iter().map(|(name, token)| (hash(token), caller(name))).collect();
+pub(crate) fn router(app: Arc<App>, logins: LiveLogins, database: &str) -> Router {
     openapi::routes()
         .fallback(|| async {
             Problem::new(StatusCode::NOT_FOUND, "notFound", "there is no such endpoint: see /v1/openapi.json")
@@ -89,18 +60,13 @@ pub(crate) fn router(
         })
         .layer(DefaultBodyLimit::max(MAX_BODY))
         .layer(axum::middleware::map_response(problem::replace_rejection))
-        .with_state(Api {
-            app,
-            callers: Arc::new(callers),
-            in_progress: InProgress::default(),
-            reader: Reader::new(database),
-        })
+        .with_state(Api { app, logins, in_progress: InProgress::default(), reader: Reader::new(database) })
 }
 
 impl Api {
     fn caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
-        let caller =
-            http_common::server::bearer_token(headers).and_then(|token| self.callers.get(&hash(token)));
+        let logins = self.logins.current();
+        let caller = http_common::server::bearer_token(headers).and_then(|token| logins.caller(token));
         caller.cloned().ok_or_else(|| {
             Problem::new(
                 StatusCode::UNAUTHORIZED,

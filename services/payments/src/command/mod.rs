@@ -1,10 +1,12 @@
 //! The commands of the binary.
 
+mod check;
 mod finance;
 mod reconcile;
 mod sandbox;
 
 use crate::configuration::Configuration;
+use crate::exposure;
 use crate::people;
 use crate::people::money_out::{self, Verification};
 use crate::staff::access::{self, Role};
@@ -30,6 +32,9 @@ enum Command {
     Reconcile(reconcile::ReconcileArgs),
     /// Runs the service until it is stopped.
     Serve(ConfigArgs),
+    /// Lists what would keep the service from starting, and changes nothing. The exit status is 1 if there is
+    /// something, and 2 if a file cannot be read.
+    Check(ConfigArgs),
     /// Lists payments, the newest first.
     List {
         #[command(flatten)]
@@ -158,7 +163,7 @@ impl From<LevelArg> for Level {
     }
 }
 
-/// The exit status when differences need manual review.
+/// The exit status when differences or settings need manual review.
 const EXIT_OPEN: u8 = 1;
 /// The exit status when a command could not be carried out.
 const EXIT_FAILED: u8 = 2;
@@ -171,6 +176,7 @@ pub fn run(arguments: Arguments) -> ExitCode {
     let result = match arguments.command {
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Serve(ConfigArgs { config }) => serve(&config),
+        Command::Check(args) => check::run(&args.config),
         Command::List { config, stopped, limit } => people::list(&config.config, stopped, limit),
         Command::Show(args) => people::show(&args.config.config, &args.id),
         Command::Resend(args) => people::resume(&args.config.config, &args.ids, &args.by, &args.why, false),
@@ -212,7 +218,8 @@ fn credential(args: &CredentialArgs) -> anyhow::Result<ExitCode> {
 
 fn serve(config: &Path) -> anyhow::Result<ExitCode> {
     node::logs::to_stderr();
-    let (settings, secrets) = Configuration::load(config)?;
+    let (settings, secrets) = Configuration::read(config)?;
+    exposure::reject(&exposure::in_service(config, &settings, &secrets))?;
     node::Clock::start().restart_after_step().context("cannot start the thread that watches the clock")?;
     let ended =
         crate::service::run(&settings, &secrets, people::system_time(), &node::args::become_service()?);

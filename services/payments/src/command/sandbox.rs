@@ -1,5 +1,6 @@
 //! The `payments sandbox` command, which serves the simulated provider and wallet.
 
+use crate::server::UnencryptedPeers;
 use crate::{people, server};
 use anyhow::Context;
 use clap::Args;
@@ -47,6 +48,8 @@ pub(super) struct SandboxArgs {
 
 pub(super) fn run(args: SandboxArgs) -> anyhow::Result<ExitCode> {
     node::logs::to_stderr();
+    let peers = UnencryptedPeers::from_environment()?;
+    peers.check("--listen", args.listen, "listen on 127.0.0.1, since the sandbox has no TLS")?;
     let share = |percent: u8| f64::from(percent) / 100.0;
     let faults = Faults {
         lose: share(args.lose),
@@ -71,7 +74,7 @@ pub(super) fn run(args: SandboxArgs) -> anyhow::Result<ExitCode> {
         let (router, timers) =
             payments_sandbox::open(address, args.journal.as_deref(), settings, people::system_time())?;
         tokio::spawn(timers);
-        tokio::spawn(server::serve(listener, router, None));
+        tokio::spawn(server::serve(listener, peers.guard(address, router), None));
         tracing::info!(%address, "the sandbox is ready");
         tokio::signal::ctrl_c().await?;
         Ok(ExitCode::SUCCESS)

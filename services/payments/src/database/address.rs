@@ -1,12 +1,17 @@
 //! Parses a `postgres://` URL the way libpq does. The client library supports only some of the TLS
 //! parameters, so they are extracted and handled here.
+//!
+//! Unlike in libpq, a server beyond loopback is verified by default, and an `sslmode` that may send the
+//! password to it unencrypted is rejected.
 
 use super::DatabaseError;
+use http_common::cleartext::is_loopback;
+use http_common::private_links::{PrivateLinks, SEND_UNENCRYPTED_TO};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio_postgres::Config;
-use tokio_postgres::config::{LoadBalanceHosts, SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{Host, LoadBalanceHosts, SslMode, TargetSessionAttrs};
 
 /// The limit for connecting to one host, unless `connect_timeout` sets another.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,10 +62,18 @@ pub(super) struct Address {
     /// The TLS modes to try at each host, in order.
     pub(super) modes: &'static [SslMode],
     pub(super) tls: TlsSettings,
+    /// Whether a host is neither this one nor on a private link, so that TLS is required.
+    pub(super) crosses_network: bool,
 }
 
 fn invalid(reason: impl Into<String>) -> DatabaseError {
     DatabaseError::Address(reason.into())
+}
+
+/// Whether `database` is a PostgreSQL URL with a password. A malformed one may have a password, so it counts.
+pub(crate) fn has_password(database: &str) -> bool {
+    super::connection::is_postgres(database)
+        && split(database).map_or(true, |(hosts, _)| hosts.iter().any(|host| host.get_password().is_some()))
 }
 
 impl Address {
@@ -69,36 +82,71 @@ impl Address {
         url: &str,
         environment: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, DatabaseError> {
-        // Split off the user name and password first, because a password may contain `?` and `/`.
-        let hosts_start = url.find('@').map_or_else(|| url.find("://").map_or(0, |at| at + 3), |at| at + 1);
-        let (user, rest) = url.split_at(hosts_start);
-        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let (hosts, name) = rest.split_once('/').unwrap_or((rest, ""));
-        let mut options: BTreeMap<&str, String> =
+        let (hosts, in_url) = split(url)?;
+        let mut options: Options =
             PARAMETERS.iter().filter_map(|(name, variable)| Some((*name, environment(variable)?))).collect();
-        let mut kept = Vec::new();
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            // Escape `+`, which the form decoder would otherwise turn into a space.
-            let escaped =
-                if pair == "ssl=true" { "sslmode=require".to_owned() } else { pair.replace('+', "%2B") };
-            let (key, value) = form_urlencoded::parse(escaped.as_bytes()).next().unwrap_or_default();
-            match PARAMETERS.iter().find(|(name, _)| *name == key) {
-                Some((name, _)) => drop(options.insert(name, value.into_owned())),
-                None => kept.push(pair),
-            }
-        }
+        options.extend(in_url);
         options.retain(|_, value| !value.is_empty());
-        let query = kept.join("&");
-        let config = |hosts: &str| configure(&format!("{user}{hosts}/{name}?{query}"));
-        let all = config(hosts)?;
-        let is_plain_list = all.get_hosts().len() == hosts.split(',').count()
-            && all.get_hostaddrs().is_empty()
-            && all.get_load_balance_hosts() == LoadBalanceHosts::Disable;
-        let hosts =
-            if is_plain_list { hosts.split(',').map(config).collect::<Result<_, _>>()? } else { vec![all] };
-        let (modes, tls) = read_tls(&options, environment("HOME").as_deref())?;
-        Ok(Self { hosts, modes, tls })
+        let links =
+            environment(SEND_UNENCRYPTED_TO).map(|list| PrivateLinks::parse(&list)).unwrap_or_default();
+        let crosses_network =
+            hosts.iter().flat_map(destinations).any(|host| !is_loopback(&host) && !links.contains(&host));
+        let (modes, tls) = read_tls(&options, environment("HOME").as_deref(), crosses_network)?;
+        Ok(Self { hosts, modes, tls, crosses_network })
     }
+}
+
+/// The values of [`PARAMETERS`], by name.
+type Options = BTreeMap<&'static str, String>;
+
+/// Splits a URL into the client library's configuration for each host, and the parameters handled here.
+fn split(url: &str) -> Result<(Vec<Config>, Options), DatabaseError> {
+    // Split off the user name and password first, because a password may contain `?` and `/`.
+    let hosts_start = url.find('@').map_or_else(|| url.find("://").map_or(0, |at| at + 3), |at| at + 1);
+    let (user, rest) = url.split_at(hosts_start);
+    let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (hosts, name) = rest.split_once('/').unwrap_or((rest, ""));
+    let (mut options, mut kept) = (Options::new(), Vec::new());
+    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        // Escape `+`, which the form decoder would otherwise turn into a space.
+        let escaped =
+            if pair == "ssl=true" { "sslmode=require".to_owned() } else { pair.replace('+', "%2B") };
+        let (key, value) = form_urlencoded::parse(escaped.as_bytes()).next().unwrap_or_default();
+        match PARAMETERS.iter().find(|(name, _)| *name == key) {
+            Some((name, _)) => drop(options.insert(name, value.into_owned())),
+            None => kept.push(pair),
+        }
+    }
+    let query = kept.join("&");
+    let config = |hosts: &str| configure(&format!("{user}{hosts}/{name}?{query}"));
+    let all = config(hosts)?;
+    let is_plain_list = all.get_hosts().len() == hosts.split(',').count()
+        && all.get_hostaddrs().is_empty()
+        && all.get_load_balance_hosts() == LoadBalanceHosts::Disable;
+    let hosts =
+        if is_plain_list { hosts.split(',').map(config).collect::<Result<_, _>>()? } else { vec![all] };
+    Ok((hosts, options))
+}
+
+/// The names or addresses to which TCP connections go. With `hostaddr`, `host` only names the certificate.
+fn destinations(config: &Config) -> Vec<String> {
+    if !config.get_hostaddrs().is_empty() {
+        return config.get_hostaddrs().iter().map(ToString::to_string).collect();
+    }
+    let name = |host: &Host| match host {
+        Host::Tcp(name) => Some(name.clone()),
+        Host::Unix(_) => None,
+    };
+    config.get_hosts().iter().filter_map(name).collect()
+}
+
+/// Adds the remedy to the reason why no encrypted and verified connection can be made.
+pub(super) fn needs_tls(reason: &str) -> DatabaseError {
+    invalid(format!(
+        "{reason}. A server on another host needs TLS: give it a certificate for its name, and use \
+         sslmode=verify-full, with sslrootcert=FILE if the authority is your own. Over a private link, add its \
+         host to the environment variable {SEND_UNENCRYPTED_TO} instead"
+    ))
 }
 
 fn configure(url: &str) -> Result<Config, DatabaseError> {
@@ -124,8 +172,9 @@ fn configure(url: &str) -> Result<Config, DatabaseError> {
 }
 
 fn read_tls(
-    options: &BTreeMap<&str, String>,
+    options: &Options,
     home: Option<&str>,
+    crosses_network: bool,
 ) -> Result<(&'static [SslMode], TlsSettings), DatabaseError> {
     let option = |name: &str| options.get(name).map(String::as_str);
     let default_file = |name: &str| Some(PathBuf::from(home?).join(".postgresql").join(name));
@@ -135,7 +184,8 @@ fn read_tls(
         option(name).map(PathBuf::from).or_else(|| default_file(default).filter(|path| path.exists()))
     };
     let is_system = option("sslrootcert") == Some("system");
-    let mode = option("sslmode").unwrap_or(if is_system { "verify-full" } else { "prefer" });
+    let mode =
+        option("sslmode").unwrap_or(if is_system || crosses_network { "verify-full" } else { "prefer" });
     let modes: &[SslMode] = match mode {
         "disable" => &[SslMode::Disable],
         "allow" => &[SslMode::Disable, SslMode::Require],
@@ -145,6 +195,9 @@ fn read_tls(
             return Err(invalid("sslmode must be disable, allow, prefer, require, verify-ca or verify-full"));
         }
     };
+    if crosses_network && modes.contains(&SslMode::Disable) {
+        return Err(needs_tls(&format!("sslmode={mode} may send the password and all payments unencrypted")));
+    }
     if option("gssencmode").is_some_and(|mode| !matches!(mode, "disable" | "prefer")) {
         return Err(invalid("gssencmode must be disable or prefer: use sslmode for encryption"));
     }
@@ -223,6 +276,36 @@ mod tests {
         assert_eq!((tls.roots, tls.verifies_host, tls.identity), (Roots::File(root), true, None));
         let tls = Address::parse("postgres://h/db?sslmode=require&sslrootcert=ca", environment).unwrap().tls;
         assert_eq!((tls.roots, tls.verifies_host), (Roots::File("ca".into()), false));
+    }
+
+    #[test]
+    fn a_server_beyond_loopback_is_verified_unless_it_is_on_a_private_link() {
+        let private = |name: &str| (name == SEND_UNENCRYPTED_TO).then(|| "near".to_owned());
+        for (place, crosses_network) in [
+            ("localhost/db?", false),
+            ("127.0.0.1:1,[::1]:2/db?", false),
+            ("/db?host=/run/postgresql&", false),
+            ("far/db?hostaddr=127.0.0.1&", false),
+            ("near/db?", false),
+            ("far/db?", true),
+            ("near,far/db?", true),
+            ("localhost/db?host=far&", true),
+            ("localhost/db?hostaddr=192.0.2.1&", true),
+        ] {
+            let parse = |query: &str| Address::parse(&format!("postgres://u:p@{place}{query}"), private);
+            let address = parse("").unwrap();
+            assert_eq!(address.tls.verifies_host, crosses_network, "{place}");
+            assert_eq!(address.modes.contains(&SslMode::Disable), !crosses_network, "{place}");
+            for mode in ["disable", "allow", "prefer"] {
+                assert_eq!(parse(&format!("sslmode={mode}")).is_err(), crosses_network, "{place} {mode}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_password_is_found_before_the_host_and_in_the_query() {
+        let urls = ["postgres://u:p@h/db", "postgres://h/db?password=p", "postgres://u@h/db", "payments.db"];
+        assert_eq!(urls.map(has_password), [true, true, false, false]);
     }
 
     #[test]

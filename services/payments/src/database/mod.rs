@@ -61,6 +61,7 @@ pub(crate) mod wallet_bookmark;
 pub(crate) mod wallet_operations;
 mod workers;
 
+pub(crate) use address::has_password;
 pub use connection::{Connection, Value};
 pub use rows::{FromValue, Row};
 pub use workers::Database;

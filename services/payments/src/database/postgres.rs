@@ -3,7 +3,7 @@
 //! No state on the server outlives a transaction: statements are unnamed, and settings and locks are local to
 //! the transaction. That is what PgBouncer's transaction mode requires.
 
-use super::address::{Address, CONNECT_TIMEOUT, Roots, TlsSettings};
+use super::address::{Address, CONNECT_TIMEOUT, Roots, TlsSettings, needs_tls};
 use super::{DatabaseError, Row, Value, tls};
 use std::sync::Arc;
 use std::time::Duration;
@@ -257,11 +257,16 @@ async fn connect_to_host(mut config: Config, address: &Address) -> Result<Sessio
                 return Ok(Session { client, connector, driver });
             }
             Err(error) => {
+                // The library exposes the kind of an error only as text.
+                let handshake = error.to_string().contains("TLS").then(|| super::describe(&error));
                 let error = DatabaseError::from(error);
                 // Falling back to the next TLS mode can fix a failed handshake or a `pg_hba.conf` rejection,
                 // but not an outage.
                 if error.is_passing() {
                     return Err(error);
+                }
+                if let Some(reason) = handshake.filter(|_| address.crosses_network) {
+                    return Err(needs_tls(&reason));
                 }
                 first_error.get_or_insert(error);
             }

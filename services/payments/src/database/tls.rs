@@ -67,7 +67,10 @@ fn identity(
     provider: &CryptoProvider,
 ) -> Result<SingleCertAndKey, DatabaseError> {
     let chain = read_pem("sslcert", certificate, "a certificate")?;
-    let secret: PrivateKeyDer<'_> = read_pem("sslkey", key, "an unencrypted private key")?.swap_remove(0);
+    let text = secrets::read(key).map_err(|error| DatabaseError::Address(format!("sslkey: {error}")))?;
+    let secret = PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| {
+        unusable("sslkey", key, "the file must contain an unencrypted private key in PEM format")
+    })?;
     let signer =
         provider.key_provider.load_private_key(secret).map_err(|error| unusable("sslkey", key, error))?;
     let identity = CertifiedKey::new(chain, signer);

@@ -1,8 +1,8 @@
 //! Staff roles and authentication.
 //!
 //! A session is a signed cookie, with no state on the server. The signing key is the member's password hash.
-//! Every instance therefore accepts the session, even after a restart, and changing the password invalidates
-//! it.
+//! Every instance therefore accepts the session, even after a restart, and changing the password or removing
+//! the member invalidates it.
 
 use crate::time::Time;
 use argon2::password_hash::rand_core::{OsRng, RngCore};
@@ -100,7 +100,7 @@ impl Member {
 }
 
 /// All members of the staff.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Staff(BTreeMap<String, Member>);
 
 impl Staff {
@@ -125,10 +125,23 @@ impl Staff {
             let (name, sellers) = (name.clone(), entry.sellers.clone());
             members.insert(name.clone(), Member { name, role: entry.role, sellers, hash });
         }
-        if members.is_empty() {
-            return Err("there is no member of staff for the address `staff`: `lockstep payments credential NAME` makes a line for [staff]".to_owned());
-        }
         Ok(Self(members))
+    }
+
+    /// Names a member who was restricted to some sellers in `earlier`, and now sees all with the same
+    /// password hash.
+    pub(crate) fn unrestricted_since(&self, earlier: &Self) -> Option<&str> {
+        let was_restricted = |member: &Member| {
+            let before = earlier.0.get(&member.name);
+            before.is_some_and(|before| !before.sellers.is_empty() && before.hash == member.hash)
+        };
+        let found = self.0.values().find(|member| member.sellers.is_empty() && was_restricted(member));
+        found.map(|member| member.name.as_str())
+    }
+
+    /// Adds the members of `newer`, and replaces those of the same name.
+    pub(crate) fn update(&mut self, newer: &Self) {
+        self.0.extend(newer.0.clone());
     }
 
     /// Verifies a password. An unknown name is checked against another member's hash, so that timing does not
@@ -290,7 +303,6 @@ mod tests {
     #[test]
     fn entries_that_cannot_be_used_are_refused_without_showing_them() {
         for (text, word) in [
-            ("", "no member of staff"),
             ("anna = { role = \"support\", password = \"hunter2hunter2\" }", "payments credential anna"),
             ("\"a b\" = { role = \"support\", password = \"\" }", "letters"),
         ] {

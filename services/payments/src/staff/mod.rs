@@ -35,14 +35,15 @@ mod words;
 use crate::database::{Connection, DatabaseError};
 use crate::executor::App;
 use crate::exports::Part;
+use crate::logins::LiveLogins;
 use crate::spreadsheet::BYTE_ORDER_MARK;
-use access::{LoginThrottle, Member, Role, SESSION, Staff, is_equal};
+use access::{LoginThrottle, Member, Role, SESSION, is_equal};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, FromRequestParts, RawQuery, State};
 use axum::http::header::{COOKIE, LOCATION, RETRY_AFTER, SET_COOKIE};
 use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderValue, Method, StatusCode};
+use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use futures_util::{StreamExt, stream};
@@ -85,7 +86,7 @@ pub(crate) struct Pages(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     app: Arc<App>,
-    staff: Staff,
+    logins: LiveLogins,
     reader: Reader,
     throttle: Mutex<LoginThrottle>,
     checks: Semaphore,
@@ -93,10 +94,10 @@ struct Shared {
 }
 
 impl Pages {
-    pub(crate) fn new(app: Arc<App>, staff: Staff, database: &str, is_tls: bool) -> Self {
+    pub(crate) fn new(app: Arc<App>, logins: LiveLogins, database: &str, is_tls: bool) -> Self {
         let reader = Reader::new(database);
         let (throttle, checks) = (Mutex::default(), Semaphore::new(CHECKS));
-        Self(Arc::new(Shared { app, staff, reader, throttle, checks, is_tls }))
+        Self(Arc::new(Shared { app, logins, reader, throttle, checks, is_tls }))
     }
 
     /// Streams a CSV download as `next_part` produces it. A failure after the first chunk aborts the
@@ -269,7 +270,8 @@ impl FromRequestParts<Pages> for Visitor {
         let mut cookies =
             cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
         let session = cookies.find(|(name, _)| *name == COOKIE_NAME);
-        let session = session.and_then(|(_, value)| pages.0.staff.session(value, pages.0.app.now()));
+        let logins = pages.0.logins.current();
+        let session = session.and_then(|(_, value)| logins.staff.session(value, pages.0.app.now()));
         if let Some((member, until)) = session {
             let obstacle = pages.0.app.books.obstacle();
             return Ok(Self { member: member.clone(), form_token: member.form_token(until), obstacle });
@@ -309,7 +311,12 @@ fn login_form(status: StatusCode, next: &str, note: &str) -> Response {
     page(status, "Payments", &Markup::default(), &content)
 }
 
-async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes) -> Response {
+async fn log_in(
+    State(pages): State<Pages>,
+    extensions: Extensions,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Response {
     let form = form_urlencoded::parse(&body).into_owned().collect::<Form>();
     let next = local_path(form.get("next")).to_owned();
     let field = |name: &str| form.get(name).cloned().unwrap_or_default();
@@ -330,12 +337,12 @@ async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes)
         }
         keys.iter().for_each(|key| throttle.attempt(key, now));
     }
-    let shared = Arc::clone(&pages.0);
     let Ok(place) = pages.0.checks.acquire().await else {
         return login_form(StatusCode::SERVICE_UNAVAILABLE, &next, "The service ends.");
     };
+    let logins = pages.0.logins.current();
     // Hashing the password takes tens of milliseconds of CPU, so keep it off the async threads.
-    let checked = tokio::task::spawn_blocking(move || shared.staff.verify(&name, &password).cloned()).await;
+    let checked = tokio::task::spawn_blocking(move || logins.staff.verify(&name, &password).cloned()).await;
     drop(place);
     let Ok(Some(member)) = checked else {
         tracing::warn!(host, "a login as staff was refused");
@@ -346,16 +353,19 @@ async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes)
     throttle.undo(&keys[1]);
     drop(throttle);
     tracing::info!(member = member.name, role = member.role.name(), "logged in");
-    with_cookie(redirect(&next), &pages, &member.cookie(now), SESSION.as_secs())
+    // Behind a proxy that ends TLS, the browser must not send the session over plain HTTP either. The header
+    // needs no trust, because it only restricts the sender's own cookie.
+    let is_tls = pages.0.is_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
+    with_cookie(redirect(&next), is_tls, &member.cookie(now), SESSION.as_secs())
 }
 
 async fn log_out(State(pages): State<Pages>, visitor: Visitor, body: Bytes) -> Result<Response, Failure> {
     visitor.form(&body)?;
-    Ok(with_cookie(redirect("/login"), &pages, "", 0))
+    Ok(with_cookie(redirect("/login"), pages.0.is_tls, "", 0))
 }
 
-fn with_cookie(mut response: Response, pages: &Pages, value: &str, seconds: u64) -> Response {
-    let secure = if pages.0.is_tls { "; Secure" } else { "" };
+fn with_cookie(mut response: Response, is_tls: bool, value: &str, seconds: u64) -> Response {
+    let secure = if is_tls { "; Secure" } else { "" };
     let cookie = format!("{COOKIE_NAME}={value}; Path=/; HttpOnly; SameSite=Lax; Max-Age={seconds}{secure}");
     if let Ok(cookie) = HeaderValue::from_str(&cookie) {
         response.headers_mut().insert(SET_COOKIE, cookie);

@@ -1,8 +1,11 @@
-//! Encrypted connections to PostgreSQL. The certificates are made as its manual describes, and `psql` must agree with
-//! every result.
+//! Encrypted connections to PostgreSQL. The certificates are made as its manual describes, and on loopback `psql`
+//! must agree with every result.
 
 use crate::support::Server;
+use crate::support::network::{OTHER_HOST, is_in_own_network};
+use crate::support::world::{World, free_address};
 use payments::database::{Connection, DatabaseError};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use testing::skip::{has, needs};
 
@@ -58,9 +61,14 @@ impl Certificates {
 
     /// Starts a server with `server.crt`. `rule` is its line of `pg_hba.conf` for TCP.
     fn serve(&self, rule: &str) -> Option<Site<'_>> {
+        self.serve_at("127.0.0.1", rule)
+    }
+
+    fn serve_at(&self, address: &str, rule: &str) -> Option<Site<'_>> {
+        let listen = format!("listen_addresses={address}");
         let port = testing::ports::free_port();
         let settings = [
-            "listen_addresses=127.0.0.1",
+            &*listen,
             "ssl=on",
             "ssl_cert_file=../server.crt",
             "ssl_key_file=../server.key",
@@ -239,6 +247,11 @@ fn a_client_logs_in_with_its_certificate() {
         ("localhost", "sslmode=allow&sslcert=~/client.crt&sslkey=~/client.key", ENCRYPTED),
         ("localhost", "sslcert=~/client.crt&sslkey=~/plain.key", REJECTED),
     ]);
+    std::fs::set_permissions(files.0.path().join("client.key"), std::fs::Permissions::from_mode(0o644))
+        .unwrap();
+    let error =
+        site.connect("localhost", "sslcert=~/client.crt&sslkey=~/client.key").unwrap_err().to_string();
+    assert!(error.contains("chmod o="), "{error}");
 }
 
 #[test]
@@ -253,4 +266,40 @@ fn a_password_is_bound_to_the_channel() {
         ("localhost", "password=secret&channel_binding=require&sslmode=disable", REJECTED),
         ("localhost", "password=wrong", REJECTED),
     ]);
+}
+
+#[test]
+fn a_server_on_another_host_is_verified_unless_it_is_on_a_private_link() {
+    if !is_in_own_network(module_path!()) {
+        return;
+    }
+    let Some(files) = Certificates::new() else { return };
+    files.issue("server", "db", "root", &format!("subjectAltName=IP:{OTHER_HOST}"));
+    let Some(site) = files.serve_at(OTHER_HOST, TRUST) else { return };
+    assert!(site.connect(OTHER_HOST, "sslrootcert=~/root.crt").unwrap());
+    assert!(site.connect("db.example", &format!("hostaddr={OTHER_HOST}&sslrootcert=~/root.crt")).is_err());
+    assert!(site.connect(OTHER_HOST, "sslmode=require").unwrap());
+
+    let port = testing::ports::free_port();
+    let rules = format!("local all all trust\n{TRUST}\n");
+    let listen = format!("listen_addresses={OTHER_HOST}");
+    let _without_tls = Server::start_with(port, &[&listen], &[("data/pg_hba.conf", &rules)]).unwrap();
+    for url in [
+        format!("postgres://postgres@{OTHER_HOST}:{port}/postgres"),
+        site.url(OTHER_HOST, ""),
+        site.url(OTHER_HOST, "sslrootcert=~/other.crt"),
+        site.url(OTHER_HOST, "sslmode=prefer"),
+        site.url(OTHER_HOST, "sslmode=disable"),
+    ] {
+        let sandbox = free_address();
+        let mut world =
+            World::prepare([free_address(), sandbox.clone(), format!("http://{sandbox}")], &url, &[], "");
+        for command in ["check", "serve"] {
+            let output = world.run(&[command]);
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            assert!(!output.status.success() && text.contains("sslmode=verify-full"), "{url}: {text}");
+        }
+        world.environment.push(("LOCKSTEP_SEND_UNENCRYPTED_TO", OTHER_HOST.to_owned()));
+        world.output(&["check"]);
+    }
 }

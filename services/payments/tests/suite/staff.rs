@@ -2,6 +2,7 @@
 
 mod bookings;
 mod money_out;
+mod revocation;
 
 use crate::support::world::free_address;
 use base64::Engine;

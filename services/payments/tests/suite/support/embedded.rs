@@ -117,17 +117,15 @@ impl Embedded {
         let (service, sandbox, metrics) = (free_address(), free_address(), free_address());
         let world =
             World::prepare([service, sandbox.clone(), format!("http://{sandbox}")], database, &[], tables);
-        let edit = |name: &str, change: &dyn Fn(String) -> String| {
-            let path = world.directory.path().join(name);
-            std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
-        };
-        edit("payments.toml", &|text| {
+        // Tests move the clock by days, so the nightly jobs would book fees at moments that no test chooses.
+        let nightly = "compare_at = \"off\"\nreconcile_at = \"off\"";
+        world.edit("payments.toml", |text| {
             format!(
-                "metrics = \"{metrics}\"\n{settings}\n{}",
+                "metrics = \"{metrics}\"\n{nightly}\n{settings}\n{}",
                 text.replace("[wallet]", "requests_per_second = 1000\n[wallet]")
             )
         });
-        edit("secrets.toml", &|text| text.replace("sandbox-key", KEY));
+        world.edit("secrets.toml", |text| text.replace("sandbox-key", KEY));
         let seconds_ahead = Arc::new(AtomicI64::new(-days_ago * DAY));
         let (system, ahead) = (Clock::start(), Arc::clone(&seconds_ahead));
         let clock = TimeSource::new(move || {

@@ -5,6 +5,7 @@
 pub(crate) mod backups;
 pub(crate) mod books;
 pub(crate) mod embedded;
+pub(crate) mod network;
 pub(crate) mod world;
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt};

@@ -39,6 +39,8 @@ pub(crate) struct World {
     pub(crate) http: HttpClient,
     pub(crate) service: String,
     pub(crate) sandbox: String,
+    /// Variables for the commands and processes that start from now on.
+    pub(crate) environment: Vec<(&'static str, String)>,
     faults: Vec<&'static str>,
     processes: [Option<Child>; 2],
 }
@@ -71,7 +73,7 @@ impl World {
     }
 
     /// Writes the files, and starts nothing.
-    pub(super) fn prepare(
+    pub(crate) fn prepare(
         [service, sandbox, provider]: [String; 3],
         database: &str,
         faults: &[&'static str],
@@ -90,12 +92,27 @@ impl World {
         std::fs::write(&path, secrets).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
         let http = HttpClient::new().unwrap();
-        Self { directory, http, service, sandbox, faults: faults.to_vec(), processes: [None, None] }
+        Self {
+            directory,
+            http,
+            service,
+            sandbox,
+            environment: Vec::new(),
+            faults: faults.to_vec(),
+            processes: [None, None],
+        }
+    }
+
+    /// Changes a file in the directory, and keeps its mode.
+    pub(crate) fn edit(&self, name: &str, change: impl FnOnce(&str) -> String) {
+        let path = self.directory.path().join(name);
+        std::fs::write(&path, change(&std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_payments"));
         command.args(arguments).current_dir(self.directory.path()).stdin(Stdio::null());
+        command.envs(self.environment.iter().cloned());
         command
     }
 

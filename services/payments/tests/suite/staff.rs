@@ -93,8 +93,9 @@ impl World {
         let [service, sandbox, staff] = [(); 3].map(|()| free_address());
         let mut world = Self { directory, service, sandbox, staff, processes: Vec::new() };
         let World { service, sandbox, staff, .. } = &world;
+        // Tests write invented mismatches into the database, which a reconciliation would close.
         let settings = format!(
-            "listen = \"{service}\"\nstaff = \"{staff}\"\nurl = \"http://{service}\"\ndatabase = \"{database}\"\nsecrets = \"secrets.toml\"\n{more}\n\
+            "reconcile_at = \"off\"\nlisten = \"{service}\"\nstaff = \"{staff}\"\nurl = \"http://{service}\"\ndatabase = \"{database}\"\nsecrets = \"secrets.toml\"\n{more}\n\
              [provider]\nname = \"sandbox\"\nurl = \"http://{sandbox}\"\n[wallet]\nurl = \"http://{sandbox}\"\n"
         );
         std::fs::write(world.path("payments.toml"), settings).unwrap();

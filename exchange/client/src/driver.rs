@@ -14,6 +14,7 @@ use sbe::session::{ReferenceData, ReferenceDataRequest};
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime};
 use tokio::io::ReadBuf;
@@ -52,11 +53,16 @@ enum Ticket {
 pub struct Client {
     commands: mpsc::UnboundedSender<Command>,
     is_ready: watch::Receiver<bool>,
+    /// Why the client was never started, if so.
+    refusal: Option<Arc<str>>,
 }
 
 impl Client {
     /// Spawns a task that keeps the session logged on and calls `on_report` for every report. The callback
     /// must not block.
+    ///
+    /// If a password or token would cross a network unencrypted, nothing connects, and every request fails with
+    /// [`Error::NotSent`]. See [`Gateways::with_authority`](crate::Gateways::with_authority).
     ///
     /// # Panics
     /// If called outside a tokio runtime.
@@ -67,6 +73,15 @@ impl Client {
     ) -> Self {
         let (commands, inbox) = mpsc::unbounded_channel();
         let (ready, is_ready) = watch::channel(false);
+        let has_secret = !config.password.is_empty() || !config.token.is_empty();
+        if has_secret && let Some(address) = gateways.exposed_address() {
+            let refusal = format!(
+                "the password or token would cross the network to {address} unencrypted: connect to the gateways' fix_tls \
+                 addresses, with Gateways::with_authority. On a private link, Gateways::allow_unencrypted sends it anyway"
+            );
+            tracing::error!(session = config.comp_id, "{refusal}");
+            return Self { commands, is_ready, refusal: Some(refusal.into()) };
+        }
         #[expect(clippy::disallowed_methods, reason = "tokens must differ from those of earlier processes")]
         let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let driver = Driver {
@@ -80,7 +95,7 @@ impl Client {
             timer: Box::pin(sleep(Duration::ZERO)),
         };
         tokio::spawn(driver.run(gateways));
-        Self { commands, is_ready }
+        Self { commands, is_ready, refusal: None }
     }
 
     /// Sends an order, a cancel or another request.
@@ -89,8 +104,8 @@ impl Client {
         request: R,
     ) -> impl Future<Output = Result<Answer, Error>> + use<R> {
         let (ticket, answer) = oneshot::channel();
-        let is_sent = self.commands.send(Command::Request(Box::new(request.into()), ticket)).is_ok();
-        async move { answer.await.unwrap_or_else(|_| Err(ended(is_sent))) }
+        let failure = self.send(Command::Request(Box::new(request.into()), ticket));
+        async move { answer.await.unwrap_or(Err(failure)) }
     }
 
     /// Sends ledger operations and returns one result per operation. Operations from different calls may
@@ -106,8 +121,17 @@ impl Client {
     /// Like [`Client::ledger`], but takes operations that are already collected into [`Operations`].
     pub fn send_operations(&self, operations: Operations) -> impl Future<Output = Results> + use<> {
         let (len, (ticket, results)) = (operations.len(), oneshot::channel());
-        let is_sent = self.commands.send(Command::Ledger(operations, ticket)).is_ok();
-        async move { results.await.unwrap_or_else(|_| vec![Err(ended(is_sent)); len]) }
+        let failure = self.send(Command::Ledger(operations, ticket));
+        async move { results.await.unwrap_or_else(|_| vec![Err(failure); len]) }
+    }
+
+    /// Queues a command. Returns the error to report if the background task exits without a result: once the
+    /// command is queued, it may have been sent.
+    fn send(&self, command: Command) -> Error {
+        match self.commands.send(command) {
+            Ok(()) => Error::Unknown,
+            Err(_) => Error::NotSent(self.refusal.clone().unwrap_or_else(|| "the client is closed".into())),
+        }
     }
 
     /// All currencies and instruments.
@@ -180,12 +204,6 @@ impl Client {
             while self.is_ready.changed().await.is_ok() {}
         }
     }
-}
-
-/// The error for a request that got no result because the client's background task has exited. `was_taken`
-/// means that the request was queued before the exit, so it may have been sent.
-fn ended(was_taken: bool) -> Error {
-    if was_taken { Error::Unknown } else { Error::NotSent("the client is closed".into()) }
 }
 
 struct Driver<F> {

@@ -3,7 +3,8 @@
 use crate::Credentials;
 use anyhow::{Context, ensure};
 use authentication::Secret;
-use node::configuration::{Fix, Tls};
+use node::Configuration;
+use secrets::GatewayTrust;
 use std::path::{Path, PathBuf};
 
 #[derive(clap::Args)]
@@ -14,8 +15,8 @@ pub(crate) struct CallerArgs {
     /// A file of lines `NAME = "password"`. By default, passwords.toml beside `fix.credentials`.
     #[arg(long, value_name = "FILE")]
     passwords: Option<PathBuf>,
-    /// The authority of the gateways' certificates. By default, ca.pem beside `fix.tls.certificate`, or else
-    /// that certificate itself.
+    /// The authority of the gateways' certificates. By default, ca.pem beside the configuration or beside
+    /// `fix.tls.certificate`, or else that certificate itself.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// Log on with this certificate instead of a password.
@@ -28,15 +29,16 @@ pub(crate) struct CallerArgs {
 
 impl CallerArgs {
     /// Returns `None` for a cluster without TLS.
-    pub(crate) fn credentials(&self, fix: &Fix) -> anyhow::Result<Option<Credentials>> {
-        let Some(tls) = &fix.tls else {
+    pub(crate) fn credentials(&self, configuration: &Configuration) -> anyhow::Result<Option<Credentials>> {
+        let fix = &configuration.fix;
+        if fix.tls.is_none() {
             ensure!(
                 self.caller.is_none() && self.passwords.is_none() && fix.credentials.is_none(),
                 "a caller logs on over TLS only: add [fix.tls], and give the gateways clients_tls"
             );
             return Ok(None);
-        };
-        let authority = self.ca.clone().unwrap_or_else(|| default_authority(tls));
+        }
+        let authority = GatewayTrust::of(configuration, self.ca.as_deref()).authority;
         if let (Some(caller), Some(certificate), Some(key)) =
             (&self.caller, &self.certificate, &self.certificate_key)
         {
@@ -62,9 +64,4 @@ impl CallerArgs {
         })?;
         Ok((caller, password))
     }
-}
-
-fn default_authority(tls: &Tls) -> PathBuf {
-    let beside = tls.certificate.with_file_name("ca.pem");
-    if beside.exists() { beside } else { tls.certificate.clone() }
 }

@@ -2,8 +2,9 @@
 
 use crate::Client;
 use crate::caller::CallerArgs;
-use cluster::{Role, Schema};
-use node::{Clock, Configuration, NodeEntry};
+use cluster::Schema;
+use node::{Clock, Configuration};
+use secrets::GatewayAddress;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,22 +26,8 @@ impl Target {
     /// Creates a client that tries the `nth` gateway first.
     fn client(&self, schema: &'static dyn Schema, nth: usize) -> anyhow::Result<Client> {
         let configuration = Configuration::load_for(schema, &self.config)?;
-        let credentials = self.identity.credentials(&configuration.fix)?;
-        let address = |node: &NodeEntry| {
-            if credentials.is_none() {
-                return Some(node.reachable(node.listeners.fix?).to_string());
-            }
-            // For TLS, connect by the host name in the configuration, because the gateway's certificate is
-            // issued for that name and not for the resolved IP address.
-            let address = node.reachable(node.listeners.fix_tls?);
-            let is_at_host = address.ip() == *node.address.ip();
-            Some(if is_at_host {
-                format!("{}:{}", configuration.host_of(node), address.port())
-            } else {
-                address.to_string()
-            })
-        };
-        let gateways: Vec<_> = configuration.nodes_of(Role::Gateway).filter_map(address).collect();
+        let credentials = self.identity.credentials(&configuration)?;
+        let gateways = GatewayAddress::all(&configuration, credentials.is_some());
         anyhow::ensure!(!gateways.is_empty(), "no gateway uses [fix.tls]: give them clients_tls");
         let in_turn = gateways.iter().cycle().skip(nth).take(gateways.len());
         let mut client = match credentials {

@@ -4,9 +4,10 @@ use anyhow::Context;
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::stdout;
-use node::{Clock, Configuration, NodeEntry, Shutdown};
+use node::{Clock, Configuration, Shutdown};
+use secrets::GatewayAddress;
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 use watch::board::StatusBoard;
@@ -26,7 +27,7 @@ pub(crate) struct GatewayArgs {
     /// This host's address on the network that carries the status stream, if the configuration names none.
     #[arg(long, value_name = "ADDRESS")]
     interface: Option<Ipv4Addr>,
-    /// Print the address for TLS.
+    /// Print the address for TLS. That is the default if the gateways have no other.
     #[arg(long)]
     tls: bool,
 }
@@ -42,17 +43,12 @@ pub(crate) fn gateway(args: &GatewayArgs) -> anyhow::Result<()> {
         board.poll(clock.now())?;
         std::thread::park_timeout(POLL_INTERVAL);
     }
-    let gateway = least_busy(&configuration, &board, args.tls);
-    let address = gateway.and_then(|node| Some(node.reachable(listener(node, args.tls)?)));
-    let address = address.context(
+    let has_tls = args.tls || GatewayAddress::all(&configuration, false).is_empty();
+    let address = least_busy(&configuration, &board, has_tls).context(
         "no gateway accepts such clients: is the cluster up, and does its status stream reach this host (--interface)?",
     )?;
     writeln!(stdout(), "{address}")?;
     Ok(())
-}
-
-pub(super) fn listener(node: &NodeEntry, tls: bool) -> Option<SocketAddr> {
-    if tls { node.listeners.fix_tls } else { node.listeners.fix }
 }
 
 /// A sort key that orders gateways from least to most loaded. `None` if the gateway does not accept clients.
@@ -68,10 +64,12 @@ fn load_of(detail: &Detail) -> Option<(bool, u32, u32)> {
 
 /// The least loaded gateway among those that have reported and have the requested kind of listener (TLS or
 /// plain).
-fn least_busy<'a>(configuration: &'a Configuration, board: &StatusBoard, tls: bool) -> Option<&'a NodeEntry> {
-    let gateways = configuration.nodes_of(Role::Gateway).filter(|node| listener(node, tls).is_some());
-    let loads = gateways.filter_map(|node| Some((load_of(&board.status(node.id)?.detail)?, node)));
-    loads.min_by_key(|(load, node)| (*load, node.id)).map(|(_, node)| node)
+fn least_busy(configuration: &Configuration, board: &StatusBoard, has_tls: bool) -> Option<GatewayAddress> {
+    let loads = configuration.nodes_of(Role::Gateway).filter_map(|node| {
+        let load = load_of(&board.status(node.id)?.detail)?;
+        Some(((load, node.id), GatewayAddress::of(configuration, node, has_tls)?))
+    });
+    loads.min_by_key(|(rank, _)| *rank).map(|(_, address)| address)
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod certificate;
 mod credentials;
 mod expiry;
 mod files;
+mod gateways;
 mod operators;
 mod tls;
 
@@ -22,5 +23,6 @@ pub use certificate::Subject;
 pub use credentials::{CredentialsError, read_credentials};
 pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
+pub use gateways::{AUTHORITY_FILE, GatewayAddress, GatewayRoute, GatewayTrust};
 pub use operators::{LiveOperators, OperatorChange, key_digits};
 pub use tls::{TlsIdentity, client_config, server_config};

@@ -1,5 +1,6 @@
 //! The command `lockstep load`, and the load options that the demo shares with it.
 
+use crate::connection::GatewayTls;
 use crate::flow::MIN_MID_TICKS;
 use crate::{
     Files, FlowShape, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses, lobster,
@@ -8,6 +9,7 @@ use anyhow::Context;
 use fix::Secret;
 use launcher::ApiKey;
 use node::{Configuration, Shutdown};
+use secrets::GatewayRoute;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -39,12 +41,20 @@ pub struct LoadArgs {
     /// The configuration of the running cluster.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
-    /// The CompIDs to log on with, as in CLIENT1,CLIENT2; by default all sessions of the configuration but those of API keys.
+    /// The CompIDs to log on with, as in CLIENT1,CLIENT2; required beyond loopback. On loopback, the default is all
+    /// sessions of the configuration but those of API keys.
     #[arg(long, value_delimiter = ',')]
     clients: Vec<String>,
     /// A file of lines COMPID = "PASSWORD" to log on with. No other user of this host may be able to read it.
     #[arg(long, value_name = "FILE")]
     passwords: Option<PathBuf>,
+    /// Connect with TLS, and trust this authority. Where TLS is needed, the default is `web.gateway_ca`, or ca.pem beside the
+    /// configuration.
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// Send passwords without TLS beyond loopback, where anybody on the path can read them.
+    #[arg(long, conflicts_with = "ca")]
+    allow_unencrypted: bool,
     /// Fill the books: each session keeps dozens of orders at many prices, for people who trade against them by hand.
     #[arg(long, conflicts_with = "input")]
     deep: bool,
@@ -61,9 +71,19 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     args.drive.check(&configuration)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let clients = match args.clients.as_slice() {
-        [] => fix_clients(&configuration),
+        [] if is_on_loopback(&configuration) => fix_clients(&configuration),
+        [] => anyhow::bail!(
+            "this cluster is on a network, so its sessions may be those of real members, whose money the load would trade. \
+             Name the sessions to trade on, as in --clients TEST1,TEST2"
+        ),
         named => named.to_vec(),
     };
+    let passwords = args.passwords.as_deref().map_or_else(|| Ok(BTreeMap::new()), passwords)?;
+    let has_password = clients.iter().any(|client| passwords.contains_key(client));
+    let route =
+        GatewayRoute::choose(&configuration, args.ca.as_deref(), has_password && !args.allow_unencrypted)?;
+    let tls = route.trust.map(|trust| GatewayTls::new(&trust, &route.addresses)).transpose()?;
+    let gateways = route.addresses.iter().map(|address| address.socket).collect();
     let files = match &args.records {
         None => Files::default(),
         Some(directory) => {
@@ -72,14 +92,23 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
             Files::in_directory(directory)
         }
     };
-    let passwords = args.passwords.as_deref().map_or_else(|| Ok(BTreeMap::new()), passwords)?;
     writeln!(launcher::stdout(), "driving {}, {} sessions", args.drive.words(), clients.len())?;
     let shape = if args.deep { FlowShape::Deep } else { FlowShape::Market };
-    let plan = Plan { passwords, files, shape, ..args.drive.plan(&configuration, clients) };
+    let plan = Plan { gateways, tls, passwords, files, shape, ..args.drive.plan(&configuration, clients) };
     let report = args.drive.run_plan(&plan, &shutdown)?;
     writeln!(launcher::stdout(), "\n{report}")?;
     anyhow::ensure!(report.is_clean(), "the run had errors: see the report");
     Ok(())
+}
+
+/// Whether all nodes are on this host, and no client of another host can reach them to trade.
+fn is_on_loopback(configuration: &Configuration) -> bool {
+    configuration.nodes.iter().all(|node| {
+        let mut listeners =
+            [node.listeners.fix, node.listeners.fix_tls, node.listeners.api].into_iter().flatten();
+        node.address.ip().is_loopback()
+            && listeners.all(|listener| listener.ip().to_canonical().is_loopback())
+    })
 }
 
 /// The sessions that no web node logs on, for an API key or for itself.

@@ -9,7 +9,7 @@
 //! | [`lobster`], [`table`] | recorded order flow: LOBSTER message files, in every form in which they are saved |
 //! | [`replay`] | a recorded message as a request |
 //! | [`source`] | when the next request is due, and over which session |
-//! | [`session`], [`reconnect`] | one FIX session with its socket, and how it comes back after a lost connection |
+//! | [`session`], [`connection`], [`reconnect`] | one FIX session, its socket with or without TLS, and how it comes back after a lost connection |
 //! | [`driver`] | one thread that drives all sessions from logon to logout |
 //! | [`records`] | every request and every report as rows of a file |
 //! | [`report`] | the result, for people and for programs |
@@ -34,6 +34,7 @@
 pub mod baseline;
 pub mod burst;
 pub mod command;
+pub mod connection;
 pub mod driver;
 pub mod flow;
 pub mod lean;

@@ -1,9 +1,10 @@
 //! What a run is: which gateways, clients and instruments, how fast, and for how long.
 
-use cluster::Role;
+use crate::connection::GatewayTls;
 use fix::Secret;
 use launcher::{Instrument, LocalPlan};
-use node::{Configuration, NodeEntry, ThreadConfig};
+use node::{Configuration, ThreadConfig};
+use secrets::GatewayAddress;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -72,10 +73,12 @@ impl Files {
 }
 
 /// A run. Begin with [`Plan::new`] and change the fields that shall differ.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Plan {
     /// FIX addresses; session *i* connects to gateway *i* modulo their number.
     pub gateways: Vec<SocketAddr>,
+    /// `None` if those addresses have no TLS.
+    pub tls: Option<GatewayTls>,
     /// TargetCompID(56): the exchange.
     pub exchange: String,
     /// SenderCompID(49) of each session.
@@ -167,6 +170,7 @@ impl Plan {
     pub fn new(gateways: Vec<SocketAddr>, clients: Vec<String>, instruments: Vec<Instrument>) -> Self {
         Self {
             gateways,
+            tls: None,
             exchange: "LOCKSTEP".into(),
             clients,
             passwords: BTreeMap::new(),
@@ -261,8 +265,7 @@ impl Plan {
 /// The FIX addresses of all gateways.
 #[must_use]
 pub fn fix_addresses(configuration: &Configuration) -> Vec<SocketAddr> {
-    let listener = |node: &NodeEntry| node.listeners.fix.map(|listener| node.reachable(listener));
-    configuration.nodes_of(Role::Gateway).filter_map(listener).collect()
+    GatewayAddress::all(configuration, false).iter().map(|address| address.socket).collect()
 }
 
 /// Load by all sessions of a cluster with the default instruments, through all gateways.

@@ -126,7 +126,7 @@ impl Reconnects {
             }
             reconnect.attempts += 1;
             let gateway = plan.gateways[(at + reconnect.attempts) % plan.gateways.len()];
-            match session.reconnect(clock.now(), gateway, plan.logon_timeout.min(CONNECT_LIMIT)) {
+            match session.reconnect(clock.now(), plan, gateway, plan.logon_timeout.min(CONNECT_LIMIT)) {
                 Ok(()) => {
                     reconnect.is_connecting = true;
                     self.has_new_socket = true;

@@ -1,5 +1,6 @@
 //! One FIX session of the load and its socket.
 
+use super::connection::Connection;
 use super::messages::{ExchangeReport, Request, RequestId};
 use super::orders::Orders;
 use super::plan::Plan;
@@ -10,9 +11,8 @@ use fix::{Config, DisconnectReason, MemoryOutbox, Message, Output, Session};
 use node::Clock;
 use std::fmt;
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
-use std::os::fd::{AsRawFd, RawFd};
-use std::time::Duration;
+use std::net::SocketAddr;
+use std::os::fd::RawFd;
 use wire::Nanos;
 
 /// HeartBtInt(108), in seconds.
@@ -70,7 +70,7 @@ pub(super) struct ClientSession {
     client: String,
     index: u16,
     gateway: SocketAddr,
-    stream: TcpStream,
+    stream: Connection,
     session: Session<MemoryOutbox>,
     state: State,
     /// It was logged on before, so that the exchange knows its sequence numbers.
@@ -101,12 +101,14 @@ impl ClientSession {
             password: plan.passwords.get(client).cloned(),
             ..Config::initiator(client, &plan.exchange)
         };
-        let stream = connect(gateway, plan.logon_timeout).map_err(|reason| LostSession {
-            client: client.clone(),
-            gateway,
-            reason: format!(
-                "cannot connect ({reason}); is the gateway running, and is this its FIX address?"
-            ),
+        let stream = Connection::open(gateway, plan.tls.as_ref(), plan.logon_timeout).map_err(|reason| {
+            LostSession {
+                client: client.clone(),
+                gateway,
+                reason: format!(
+                    "cannot connect ({reason}); is the gateway running, and is this its FIX address?"
+                ),
+            }
         })?;
         let gap_fills = plan.some_gap_fill && index % 2 == 1;
         let outbox = if gap_fills {
@@ -133,8 +135,14 @@ impl ClientSession {
 
     /// Connects again, to this or another gateway. A session that was logged on before continues with its sequence numbers: each side
     /// resends what the other one has missed.
-    pub(super) fn reconnect(&mut self, now: Nanos, gateway: SocketAddr, limit: Nanos) -> io::Result<()> {
-        self.stream = connect(gateway, limit)?;
+    pub(super) fn reconnect(
+        &mut self,
+        now: Nanos,
+        plan: &Plan,
+        gateway: SocketAddr,
+        limit: Nanos,
+    ) -> io::Result<()> {
+        self.stream = Connection::open(gateway, plan.tls.as_ref(), limit)?;
         self.gateway = gateway;
         (self.state, self.write_failed, self.logout_text) = (State::LoggingOn, false, None);
         if self.was_logged_on {
@@ -146,7 +154,7 @@ impl ClientSession {
     }
 
     pub(super) fn descriptor(&self) -> RawFd {
-        self.stream.as_raw_fd()
+        self.stream.descriptor()
     }
 
     pub(super) fn is_logged_on(&self) -> bool {
@@ -185,7 +193,8 @@ impl ClientSession {
     }
 
     pub(super) fn next_deadline(&self, now: Nanos) -> Option<Nanos> {
-        let retry = (!self.pending_bytes.is_empty()).then(|| now.saturating_add(RETRY));
+        let has_unsent = !self.pending_bytes.is_empty() || (self.stream.has_unsent() && !self.is_closed());
+        let retry = has_unsent.then(|| now.saturating_add(RETRY));
         [self.session.next_deadline(), retry].into_iter().flatten().min()
     }
 
@@ -293,11 +302,11 @@ impl ClientSession {
         self.session.disconnected(now);
         self.pending_bytes.clear();
         self.state = State::Closed(reason);
-        // An error means that the gateway has disconnected already.
-        let _ = self.stream.shutdown(std::net::Shutdown::Both);
+        self.stream.close();
     }
 
     fn write_pending(&mut self) {
+        self.write_failed |= self.stream.flush().is_err();
         if !self.pending_bytes.is_empty() && !self.write_failed {
             let written = write(&mut self.stream, &self.pending_bytes, &mut self.write_failed);
             self.pending_bytes.drain(..written);
@@ -345,15 +354,8 @@ impl ClientSession {
     }
 }
 
-fn connect(gateway: SocketAddr, limit: Nanos) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect_timeout(&gateway, Duration::from_nanos(limit.0.max(1)))?;
-    stream.set_nodelay(true)?;
-    stream.set_nonblocking(true)?;
-    Ok(stream)
-}
-
 /// Writes as much as the socket accepts.
-fn write(stream: &mut TcpStream, bytes: &[u8], write_failed: &mut bool) -> usize {
+fn write(stream: &mut Connection, bytes: &[u8], write_failed: &mut bool) -> usize {
     let mut written = 0;
     while written < bytes.len() {
         match stream.write(&bytes[written..]) {

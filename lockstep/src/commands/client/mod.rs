@@ -6,10 +6,10 @@ mod transfer;
 pub(crate) use order::OrderArgs;
 pub(crate) use transfer::TransferArgs;
 
-use anyhow::{Context, anyhow, ensure};
-use client::{Client, Config, Error, Gateways};
-use cluster::Role;
-use node::{Configuration, NodeEntry};
+use anyhow::{Context, anyhow, bail, ensure};
+use client::{Client, Config, Connector, Error, Gateways};
+use node::Configuration;
+use secrets::{GatewayAddress, GatewayRoute, GatewayTrust};
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
@@ -32,11 +32,15 @@ struct SessionArgs {
     /// A file with the session's password.
     #[arg(long, global = true, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Connect with TLS, and trust this authority.
+    /// Connect with TLS, and trust this authority. Where TLS is needed, the default is `web.gateway_ca`, or ca.pem
+    /// beside the configuration.
     #[arg(long, global = true, value_name = "FILE")]
     ca: Option<PathBuf>,
+    /// Send the password without TLS beyond loopback, where anybody on the path can read it.
+    #[arg(long, global = true, conflicts_with_all = ["ca", "certificate"])]
+    allow_unencrypted: bool,
     /// The client's own certificate for TLS.
-    #[arg(long, global = true, value_name = "FILE", requires_all = ["ca", "key"])]
+    #[arg(long, global = true, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
     /// The key of that certificate.
     #[arg(long, global = true, value_name = "FILE", requires = "certificate")]
@@ -55,23 +59,50 @@ struct SessionArgs {
 
 impl SessionArgs {
     fn gateways(&self) -> anyhow::Result<Gateways> {
-        let mut addresses = self.gateway.clone();
-        if addresses.is_empty() {
+        let protects_password = self.password_file.is_some() && !self.allow_unencrypted;
+        let (addresses, trust) = if self.gateway.is_empty() {
             let configuration = Configuration::load(&self.config)
                 .context("name a gateway with --gateway, or a configuration with --config")?;
-            let address = |node: &NodeEntry| {
-                Some(node.reachable(super::gateway::listener(node, self.ca.is_some())?).to_string())
+            let route = if self.certificate.is_some() {
+                GatewayRoute::encrypted(&configuration, self.ca.as_deref())?
+            } else {
+                GatewayRoute::choose(&configuration, self.ca.as_deref(), protects_password)?
             };
-            addresses.extend(configuration.nodes_of(Role::Gateway).filter_map(address));
-            ensure!(
-                !addresses.is_empty(),
-                "no gateway takes clients {} TLS (--ca)",
-                if self.ca.is_some() { "with" } else { "without" }
+            (route.addresses.iter().map(ToString::to_string).collect(), route.trust)
+        } else {
+            (self.gateway.clone(), self.trust_in_named_gateways())
+        };
+        let gateways = Gateways::new(addresses);
+        if let Some(GatewayTrust { authority, name }) = trust {
+            let own = self.certificate.as_deref().zip(self.key.as_deref());
+            let name = name.map(TryInto::try_into).transpose();
+            let name = name.context("web.gateway_name is not a name that a certificate can have")?;
+            return Ok(gateways.with_tls(secrets::client_config(&authority, own)?.into(), name));
+        }
+        ensure!(
+            self.certificate.is_none(),
+            "--certificate needs TLS: name the gateways' authority with --ca"
+        );
+        if protects_password && let Some(address) = gateways.exposed_address() {
+            bail!(
+                "the password would cross the network to {address} unencrypted, so nothing was sent: name a gateway's \
+                 fix_tls address, and its authority with --ca. On a private link, --allow-unencrypted sends it anyway"
             );
         }
-        let Some(authority) = &self.ca else { return Ok(Gateways::new(addresses)) };
-        let own = self.certificate.as_deref().zip(self.key.as_deref());
-        Ok(Gateways::new(addresses).with_tls(secrets::client_config(authority, own)?.into(), None))
+        Ok(if self.allow_unencrypted { gateways.allow_unencrypted() } else { gateways })
+    }
+
+    /// The addresses of `--gateway` have TLS if the user names an authority, or if a configuration is at hand
+    /// and says so, as it does for the output of `lockstep gateway`.
+    fn trust_in_named_gateways(&self) -> Option<GatewayTrust> {
+        if let Some(authority) = self.ca.clone() {
+            return Some(GatewayTrust { authority, name: None });
+        }
+        // `--gateway` is meant to work without a configuration.
+        let configuration = Configuration::load(&self.config).ok()?;
+        let listeners = GatewayAddress::all(&configuration, true);
+        let has_tls = |address: &String| listeners.iter().any(|listener| listener.to_string() == *address);
+        self.gateway.iter().all(has_tls).then(|| GatewayTrust::of(&configuration, None))
     }
 
     /// Logs on, runs `work` with the id of the request, and logs out.

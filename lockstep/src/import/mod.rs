@@ -9,8 +9,10 @@
 //! | `files` | reads the rows, as spreadsheets save them |
 //! | `plan` | decides, without I/O, what must be sent and what would be rejected |
 //! | `web_node` | looks up ids and accounts, and sends batches with retries |
+//! | `encryption` | requires TLS beyond loopback, and chooses the authority |
 //! | `messages` | the JSON of those requests and answers |
 
+mod encryption;
 mod files;
 mod messages;
 mod plan;
@@ -44,6 +46,8 @@ pub struct ImportArgs {
     /// other users can see a command line.
     #[arg(long, env = "TOKEN", hide_env_values = true)]
     token: String,
+    #[command(flatten)]
+    encryption: encryption::EncryptionArgs,
     /// Check the files against the ledger, and send nothing.
     #[arg(long)]
     dry_run: bool,
@@ -68,6 +72,7 @@ impl ImportArgs {
     /// A file cannot be read, a row would be or was rejected, the web node does not answer, or a balance differs at
     /// the end.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        self.encryption.prepare(&self.url)?;
         let mut node = WebNode::new(&self.url, &self.token)?;
         let terms = node.terms()?;
         ensure!(

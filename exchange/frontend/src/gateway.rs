@@ -166,6 +166,10 @@ impl Frontend for ExchangeFrontend {
                 sessions.handle_verdict(now, connection, verdict, out);
                 work += 1;
             }
+            while let Some(comp_id) = verifier.poll_revoked() {
+                sessions.handle_revoked(now, &comp_id, out);
+                work += 1;
+            }
             while verifier.has_room()
                 && let Some(check) = sessions.poll_password_check_for(now, &**verifier)
             {

@@ -42,6 +42,6 @@ pub use crate::logon::identity::{ExchangeLogon, PendingLogons};
 pub use crate::session::{ClientConfig, ClientSessions, HALTED_TEXT, SessionsConfig};
 pub use authentication::{
     IdentifiedConnection, LoginThrottle, LogonCredentials, LogonDecision, PasswordCheck, PasswordThread,
-    PasswordVerdict, PasswordVerifier, PendingLogonLimits, ThrottleSettings, credentials,
+    PasswordVerdict, PasswordVerifier, PendingLogonLimits, REVOKED_TEXT, ThrottleSettings, credentials,
 };
 pub use identifiers::{CopiedIndex, CopyError, copy_index};

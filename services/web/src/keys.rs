@@ -15,15 +15,23 @@
 //! trusted = true
 //! ```
 //!
+//! The node follows the file while it runs. An entry that is removed, or whose token or session changes, loses
+//! its access until it is put back. A new entry needs a restart, because the node keeps orders and history only
+//! for the keys that it has started with.
+//!
 //! Errors name the key but never show its secrets.
 
 use anyhow::Context;
 use fix::{Secret, Version};
-use node::Configuration;
 use node::configuration::SessionEntry;
+use node::process::spawn_essential;
+use node::{Configuration, Shutdown};
+use secrets::{CHECK_INTERVAL, WatchedFiles};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
+use tokio::sync::watch;
+use wire::SessionId;
 use wire::keys::{Scopes, TokenHash};
 
 /// The allowed token lengths. The minimum is long enough to resist guessing.
@@ -38,16 +46,21 @@ pub(crate) struct ApiKey {
     pub(crate) session: SessionEntry,
     pub(crate) password: Option<Secret>,
     pub(crate) token: Secret,
-    pub(crate) scopes: Scopes,
+    /// The scopes when the file was read. [`ApiKeys::scopes_of`] has the current ones.
+    scopes: Scopes,
 }
 
-/// All API keys.
+/// The current scopes of the entries that the key file still has, by their sessions.
+pub(crate) type Grants = BTreeMap<SessionId, Scopes>;
+
+/// The API keys with which the node has started. Clones see the same revocations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ApiKeys {
     /// Clients' keys, indexed by token hash so that lookup timing reveals nothing about the tokens.
     keys: BTreeMap<TokenHash, ApiKey>,
     /// The node's own session, which acts on behalf of the API keys stored in the log.
     pub(crate) trusted: Option<ApiKey>,
+    grants: watch::Sender<Grants>,
 }
 
 #[derive(Deserialize)]
@@ -63,13 +76,28 @@ struct Entry {
 }
 
 impl ApiKeys {
-    /// Reads the file.
+    /// Reads the file, and starts the thread that follows its changes.
     ///
     /// # Errors
-    /// The file cannot be read, is readable by others, or is not valid.
-    pub(crate) fn read(path: &Path, configuration: &Configuration) -> anyhow::Result<Self> {
+    /// The file cannot be read, is readable by others, or is not valid; or the thread cannot be started.
+    pub(crate) fn watch(
+        path: &Path,
+        configuration: &Configuration,
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<Self> {
+        let mut changes = WatchedFiles::new(vec![path.to_owned()]).reload_on_sighup()?;
         let text = secrets::read(path)?;
-        Self::parse(&text, configuration).with_context(|| format!("{}", path.display()))
+        let keys = Self::parse(&text, configuration).with_context(|| format!("{}", path.display()))?;
+        let (shared, path, configuration) = (keys.clone(), path.to_owned(), configuration.clone());
+        spawn_essential("keys", shutdown, move |shutdown| {
+            while !shutdown.requested() {
+                std::thread::park_timeout(CHECK_INTERVAL);
+                if !changes.have_changed() && changes.have_settled() {
+                    shared.reload(&path, &configuration);
+                }
+            }
+        })?;
+        Ok(keys)
     }
 
     /// Parses and validates the text.
@@ -122,10 +150,69 @@ impl ApiKeys {
                 );
             }
         }
+        keys.grants.send_replace(keys.all().map(|key| (key.session.id, key.scopes)).collect());
         Ok(keys)
     }
 
-    /// The client's key with this token.
+    /// The scopes of the entry with this session, or `None` if it is revoked.
+    pub(crate) fn scopes_of(&self, session: SessionId) -> Option<Scopes> {
+        self.grants.borrow().get(&session).copied()
+    }
+
+    /// Whether the node may act for the API keys that are stored in the log.
+    pub(crate) fn serves_keys_of_log(&self) -> bool {
+        self.trusted.as_ref().is_some_and(|own| self.scopes_of(own.session.id).is_some())
+    }
+
+    /// Notifies of revocations.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Grants> {
+        self.grants.subscribe()
+    }
+
+    /// The entry that has the same token and session as `key` of the file `other`, and is of the same kind.
+    fn counterpart(&self, other: &Self, key: &ApiKey) -> Option<&ApiKey> {
+        let is_clients = other.find(key.hash()).is_some();
+        let found = if is_clients { self.find(key.hash()) } else { self.trusted.as_ref() };
+        found.filter(|found| found.hash() == key.hash() && found.session.id == key.session.id)
+    }
+
+    /// Grants what a new version of the file still has, and revokes the rest.
+    fn apply(&self, file: &Self) {
+        let grant = |key: &ApiKey| Some((key.session.id, file.counterpart(self, key)?.scopes));
+        let before = self.grants.send_replace(self.all().filter_map(grant).collect());
+        for ApiKey { name, session, .. } in self.all() {
+            match (before.contains_key(&session.id), self.scopes_of(session.id).is_some()) {
+                (true, false) => {
+                    tracing::warn!(key = name, "the key was removed or changed: its access has ended")
+                }
+                (false, true) => tracing::info!(key = name, "the key is back in the file, and works again"),
+                _ => {}
+            }
+        }
+        for key in file.all() {
+            if self.counterpart(file, key).is_none_or(|known| known.password != key.password) {
+                tracing::warn!(
+                    key = key.name,
+                    "a new key, token or password is used only after a restart of this web node"
+                );
+            }
+        }
+    }
+
+    /// Reads the file again. If it is faulty, nothing changes.
+    fn reload(&self, path: &Path, configuration: &Configuration) {
+        let entries = self.grants.borrow().len();
+        let read = secrets::read_again(path, entries).map_err(anyhow::Error::from).and_then(|text| {
+            Self::parse(&text, configuration).with_context(|| format!("{}", path.display()))
+        });
+        node::health::current().set_reload_failing("keys", read.is_err());
+        match read {
+            Ok(file) => self.apply(&file),
+            Err(error) => tracing::error!("{error:#}; the keys that were read before stay in force"),
+        }
+    }
+
+    /// The client's key with this token, even if it is revoked.
     #[must_use]
     pub(crate) fn find(&self, token: TokenHash) -> Option<&ApiKey> {
         self.keys.get(&token)
@@ -174,6 +261,25 @@ mod tests {
         assert!(keys.trusted.is_some() && keys.find(hash(TOKEN)).is_none());
         let both = parse(&format!("{own}[other]\ncomp_id = \"CLIENT2\"\ntoken = \"{TOKEN}\"\n"));
         assert!(both.is_err_and(|error| error.contains("same token")));
+    }
+
+    #[test]
+    fn a_new_version_of_the_file_revokes_and_restores_keys_but_adds_none() {
+        let desk = format!("[desk]\ncomp_id = \"CLIENT1\"\ntoken = \"{TOKEN}\"\n");
+        let node = format!("[node]\ncomp_id = \"CLIENT2\"\ntoken = \"{TOKEN}2\"\n");
+        let whole = format!("{desk}manage_accounts = true\n{node}trusted = true\n");
+        let keys = parse(&whole).expect("as it should be");
+        let session = keys.find(hash(TOKEN)).expect("it is in the file").session.id;
+        let after = |text: &str| {
+            keys.apply(&parse(text).expect("as it should be"));
+            (keys.scopes_of(session).map(|scopes| scopes.includes(Scopes::MANAGE)), keys.serves_keys_of_log())
+        };
+        // A file that is cut before its last line must not turn the node's own token into a client's key.
+        assert_eq!(after(&format!("{desk}{node}")), (Some(false), false));
+        assert!(keys.find(hash(&format!("{TOKEN}2"))).is_none());
+        assert_eq!(after(&whole.replace("def\"", "dee\"")), (None, true));
+        assert_eq!(after(&desk.replace("CLIENT1", "CLIENT2")), (None, false));
+        assert_eq!(after(&whole.replace("[desk]", "[renamed]")), (Some(true), true));
     }
 
     #[test]

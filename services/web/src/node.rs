@@ -83,10 +83,10 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
 /// Reads the node's key file, if it has one.
 fn read_keys(started: &Started) -> anyhow::Result<ApiKeys> {
     let Started { description: configuration, node, .. } = started;
-    let keys = node
-        .keys
-        .as_deref()
-        .map_or_else(|| Ok(ApiKeys::default()), |path| ApiKeys::read(path, configuration))?;
+    let keys = node.keys.as_deref().map_or_else(
+        || Ok(ApiKeys::default()),
+        |path| ApiKeys::watch(path, configuration, &started.shutdown),
+    )?;
     if let Some(own) = &keys.trusted {
         let (session, hash) = (&own.session.comp_id, own.hash());
         tracing::info!(
@@ -191,7 +191,13 @@ impl<'a> Servers<'a> {
         }
         let _inside = self.private[0].enter();
         let sessions = session_configs(&self.started.description, keys)?;
-        Ok(Some(OrderRouter::open(sessions, self.started.clock, &self.shared.pending, protocol)))
+        Ok(Some(OrderRouter::open(
+            sessions,
+            self.started.clock,
+            &self.shared.pending,
+            protocol,
+            &keys.subscribe(),
+        )))
     }
 
     /// Binds the configured listeners, and starts the threads of all servers and of the webhooks.

@@ -28,7 +28,7 @@ const MAX_QUICK_KIB: u32 = 1 << 10;
 /// Allowed lengths of a password, in bytes.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
 
-/// The password hash of every CompID that may log on. There is at least one.
+/// The password hash of every CompID that may log on.
 #[derive(Clone)]
 pub struct CredentialStore {
     /// Sorted by CompID.
@@ -49,8 +49,28 @@ impl CredentialStore {
         Self::parse(path, &secrets::read(path)?, sessions)
     }
 
-    /// Parses the contents of a credentials file. `path` is used only in error messages.
+    /// Reads a new version of the file from which these credentials came. Unlike the first version, it may
+    /// have none, so that the last password can be revoked too.
+    pub(crate) fn read_again(
+        &self,
+        path: &Path,
+        sessions: Option<&[String]>,
+    ) -> Result<Self, CredentialsError> {
+        Self::parse_lines(path, &secrets::read_again(path, self.count())?, sessions)
+    }
+
+    /// Parses the contents of a credentials file, which must have a credential. `path` is used only in error
+    /// messages.
     pub fn parse(path: &Path, text: &str, sessions: Option<&[String]>) -> Result<Self, CredentialsError> {
+        let store = Self::parse_lines(path, text, sessions)?;
+        if store.hashes.is_empty() {
+            let reason = "it holds no credential: no client could log on".to_owned();
+            return Err(CredentialsError::Refused { path: path.to_owned(), line: 1, reason });
+        }
+        Ok(store)
+    }
+
+    fn parse_lines(path: &Path, text: &str, sessions: Option<&[String]>) -> Result<Self, CredentialsError> {
         let rejected =
             |line: usize, reason| CredentialsError::Refused { path: path.to_owned(), line, reason };
         let mut hashes = Vec::new();
@@ -64,10 +84,12 @@ impl CredentialStore {
             })?;
             hashes.push((comp_id, hash));
         }
-        if hashes.is_empty() {
-            return Err(rejected(1, "it holds no credential: no client could log on".to_owned()));
-        }
         Ok(Self { hashes })
+    }
+
+    /// The CompIDs that can log on.
+    pub(crate) fn comp_ids(&self) -> impl Iterator<Item = &String> {
+        self.hashes.iter().map(|(comp_id, _)| comp_id)
     }
 
     /// Number of CompIDs that can log on.
@@ -96,19 +118,21 @@ impl CredentialStore {
         self.hashes.binary_search_by(|(known, _)| known.as_bytes().cmp(comp_id))
     }
 
-    /// The index of the hash against which a CompID's password is checked.
-    fn hash_for(&self, comp_id: &[u8]) -> usize {
-        self.find(comp_id).unwrap_or_else(|_| {
+    /// The hash against which a CompID's password is checked, or `None` if there are no hashes.
+    fn hash_for(&self, comp_id: &[u8]) -> Option<PasswordHash<'_>> {
+        let index = self.find(comp_id).ok().or_else(|| {
             let mut hasher = rustc_hash::FxHasher::default();
             hasher.write(comp_id);
-            usize::try_from(hasher.finish() % self.hashes.len() as u64).unwrap_or_default()
-        })
+            usize::try_from(hasher.finish().checked_rem(self.hashes.len() as u64)?).ok()
+        })?;
+        Some(self.hashes[index].1.password_hash())
     }
 
     /// Whether checking this CompID's password takes much longer than checking a random one.
     #[must_use]
     pub fn is_slow(&self, comp_id: &[u8]) -> bool {
-        let params = Params::try_from(&self.hashes[self.hash_for(comp_id)].1.password_hash());
+        let Some(hash) = self.hash_for(comp_id) else { return false };
+        let params = Params::try_from(&hash);
         !params.is_ok_and(|params| params.m_cost() * params.t_cost() <= MAX_QUICK_KIB)
     }
 
@@ -123,7 +147,7 @@ impl CredentialStore {
     #[must_use]
     pub fn verify(&self, credentials: &LogonCredentials) -> PasswordVerdict {
         let found = self.find(&credentials.comp_id);
-        let hash = self.hashes[self.hash_for(&credentials.comp_id)].1.password_hash();
+        let Some(hash) = self.hash_for(&credentials.comp_id) else { return PasswordVerdict::Unknown };
         let fits = Argon2::default().verify_password(credentials.password.expose(), &hash).is_ok();
         let named = credentials.username.as_ref().is_none_or(|name| name.expose() == credentials.comp_id);
         match found {

@@ -3,6 +3,9 @@
 use crate::Secret;
 use frontend::ConnectionId;
 
+/// What a client is told when it is logged out because its password was removed.
+pub const REVOKED_TEXT: &str = "the exchange has revoked the password of this session";
+
 /// The application-specific part of a logon.
 pub trait LogonProtocol: Default {
     /// Whether a verified certificate replaces the password. If not, the client needs both.
@@ -74,4 +77,9 @@ pub trait PasswordVerifier {
     fn submit(&mut self, check: PasswordCheck);
     /// Returns the next result.
     fn poll(&mut self) -> Option<(ConnectionId, PasswordVerdict)>;
+    /// Returns the next CompID whose password was removed. The caller must end its sessions, and pass it to
+    /// [`PendingLogons::handle_revoked`](crate::PendingLogons::handle_revoked).
+    fn poll_revoked(&mut self) -> Option<String> {
+        None
+    }
 }

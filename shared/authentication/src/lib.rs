@@ -11,6 +11,8 @@
 //!
 //! - Addresses that guess passwords are throttled, and cannot lock out other clients.
 //! - Slow password hashes are checked on a separate thread, so a logon delays no request.
+//! - A password that is removed from the file ends its sessions. One that is changed does not, so that it can be
+//!   rotated without an interruption.
 
 #![forbid(unsafe_code)]
 
@@ -22,6 +24,7 @@ mod throttle;
 
 pub use identity::{
     FirstMessage, LogonCredentials, LogonProtocol, PasswordCheck, PasswordVerdict, PasswordVerifier,
+    REVOKED_TEXT,
 };
 pub use password::Secret;
 pub use passwords::PasswordThread;

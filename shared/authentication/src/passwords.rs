@@ -1,5 +1,6 @@
-//! The threads that check passwords. The first one also reads their file again when it changes. It passes slow
-//! checks on to the second, so that clients with random passwords never wait for those with chosen ones.
+//! The threads that check passwords. The first one also reads their file again when it changes, and reports
+//! the passwords that were removed. It passes slow checks on to the second, so that clients with random
+//! passwords never wait for those with chosen ones.
 
 use crate::credentials::{CredentialStore, CredentialsError};
 use crate::{PasswordCheck, PasswordVerdict, PasswordVerifier};
@@ -20,6 +21,8 @@ const MAX_SUBMITTED: usize = 4;
 pub struct PasswordThread {
     checks: SyncSender<PasswordCheck>,
     verdicts: Receiver<(ConnectionId, PasswordVerdict)>,
+    /// The CompIDs whose passwords were removed from the file.
+    revoked: Receiver<String>,
     /// The number of submitted checks whose result has not been collected.
     submitted: usize,
     /// Those of them that are slow.
@@ -78,6 +81,7 @@ impl PasswordThread {
         let (checks, receiver) = sync_channel(2 * MAX_SUBMITTED);
         let (sender, verdicts) = channel();
         let (pass_on, slow_checks) = channel();
+        let (revocations, revoked) = channel();
         let credentials = file.credentials.clone();
         let store = credentials.clone();
         let verify = Arc::new(move |PasswordCheck { connection, credentials }| {
@@ -90,9 +94,9 @@ impl PasswordThread {
         // them.
         spawn_essential("slow-passwords", shutdown, move |_| slow_checks.iter().for_each(&*verify_slow))?;
         spawn_essential("passwords", shutdown, move |_| {
-            check_passwords(file, &receiver, &pass_on, &*verify);
+            check_passwords(file, &receiver, &pass_on, &revocations, &*verify);
         })?;
-        Ok(Self { checks, verdicts, submitted: 0, slow: BTreeSet::new(), credentials })
+        Ok(Self { checks, verdicts, revoked, submitted: 0, slow: BTreeSet::new(), credentials })
     }
 }
 
@@ -120,12 +124,17 @@ impl PasswordVerifier for PasswordThread {
         self.slow.remove(&verdict.0);
         Some(verdict)
     }
+
+    fn poll_revoked(&mut self) -> Option<String> {
+        self.revoked.try_recv().ok()
+    }
 }
 
 fn check_passwords(
     mut file: WatchedCredentials,
     checks: &Receiver<PasswordCheck>,
     slow_checks: &Sender<PasswordCheck>,
+    revocations: &Sender<String>,
     verify: &dyn Fn(PasswordCheck),
 ) {
     loop {
@@ -135,6 +144,9 @@ fn check_passwords(
             Err(RecvTimeoutError::Disconnected) => return,
         };
         file.refresh();
+        if file.take_revoked().into_iter().any(|comp_id| revocations.send(comp_id).is_err()) {
+            return;
+        }
         let Some(check) = check else { continue };
         if !file.credentials.get().is_slow(&check.credentials.comp_id) {
             verify(check);
@@ -151,6 +163,10 @@ struct WatchedCredentials {
     sessions: Option<Vec<String>>,
     credentials: SharedCredentials,
     changes: WatchedFiles,
+    /// The CompIDs that may have sessions: those of every version of the file since the last revocations.
+    admitted: BTreeSet<String>,
+    /// Whether the latest version of the file was rejected.
+    is_faulty: bool,
 }
 
 impl WatchedCredentials {
@@ -161,8 +177,24 @@ impl WatchedCredentials {
     fn open(path: PathBuf, sessions: Option<Vec<String>>) -> Result<Self, CredentialsError> {
         let changes = WatchedFiles::new(vec![path.clone()]);
         let credentials = Arc::new(CredentialStore::read(&path, sessions.as_deref())?);
+        let admitted = credentials.comp_ids().cloned().collect();
         let credentials = SharedCredentials(Arc::new(Mutex::new(credentials)));
-        Ok(Self { path, sessions, credentials, changes })
+        Ok(Self { path, sessions, credentials, changes, admitted, is_faulty: false })
+    }
+
+    /// Returns the CompIDs that have lost their password, once the file is complete and valid.
+    fn take_revoked(&mut self) -> Vec<String> {
+        if !self.changes.have_settled() || self.is_faulty {
+            return Vec::new();
+        }
+        let credentials = self.credentials.get();
+        let (kept, revoked): (BTreeSet<_>, BTreeSet<_>) =
+            std::mem::take(&mut self.admitted).into_iter().partition(|comp_id| credentials.knows(comp_id));
+        self.admitted = kept;
+        for client in &revoked {
+            tracing::warn!(client, "the password was removed from the credentials: its sessions end");
+        }
+        revoked.into_iter().collect()
     }
 
     /// Reloads the file if it has changed or SIGHUP was received. If the file is invalid, the previous
@@ -171,13 +203,15 @@ impl WatchedCredentials {
         if !self.changes.have_changed() {
             return;
         }
-        let loaded = CredentialStore::read(&self.path, self.sessions.as_deref());
-        node::health::current().set_reload_failing("credentials", loaded.is_err());
+        let loaded = self.credentials.get().read_again(&self.path, self.sessions.as_deref());
+        self.is_faulty = loaded.is_err();
+        node::health::current().set_reload_failing("credentials", self.is_faulty);
         match loaded {
             Ok(credentials) => {
                 let changed = credentials.count_changes(&self.credentials.get());
                 let outcome = if changed == 0 { "nothing has changed" } else { "they have changed" };
                 tracing::info!(file = %self.path.display(), sessions = credentials.count(), changed, "the credentials were read again: {outcome}");
+                self.admitted.extend(credentials.comp_ids().cloned());
                 self.credentials.set(credentials);
             }
             Err(error) => tracing::error!("{error}; the credentials that were read before stay in force"),

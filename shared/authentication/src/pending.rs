@@ -291,6 +291,18 @@ impl<P: LogonProtocol> PendingLogons<P> {
         self.reject(now, connection, rejection, &comp_id)
     }
 
+    /// Rejects the connections of a CompID whose password was removed while it was being checked.
+    pub fn handle_revoked(&mut self, now: Nanos, comp_id: &[u8]) {
+        let checks = self.submitted.iter().filter(|(_, check)| check.comp_id == comp_id);
+        for connection in checks.map(|(connection, _)| *connection).collect::<Vec<_>>() {
+            if let LogonDecision::Close =
+                self.reject(now, connection, ConnectionRejection::NoPassword, comp_id)
+            {
+                self.rejected.push(connection);
+            }
+        }
+    }
+
     /// Returns the next connection to close because it was rejected or has timed out.
     pub fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
         if let Some(connection) = self.rejected.pop() {

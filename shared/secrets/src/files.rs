@@ -9,7 +9,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 /// Permission bits of users that are neither the owner nor in the group.
@@ -31,6 +31,12 @@ pub enum SecretsError {
     /// Other users of the host can read or modify the file.
     #[error("{}: every user of this host may read or change it: `chmod o= {}`", path.display(), path.display())]
     Exposed {
+        /// The file.
+        path: PathBuf,
+    },
+    /// A file that had several entries has become empty.
+    #[error("{}: the file is empty, as after a failed copy. To revoke all that it had, leave a comment in it", path.display())]
+    Emptied {
         /// The file.
         path: PathBuf,
     },
@@ -71,6 +77,19 @@ pub fn read(path: &Path) -> Result<Zeroizing<String>, SecretsError> {
     }
 }
 
+/// Reads a new version of a file of which this many `entries` are in force.
+///
+/// # Errors
+/// As [`read`], or all of several entries have vanished at once. A full disk or a failed command leaves such a
+/// file, and it must not end everybody's access.
+pub fn read_again(path: &Path, entries: usize) -> Result<Zeroizing<String>, SecretsError> {
+    let text = read(path)?;
+    if entries > 1 && text.trim().is_empty() {
+        return Err(SecretsError::Emptied { path: path.to_owned() });
+    }
+    Ok(text)
+}
+
 /// Writes a file that only its owner can read. The permissions are set before the secret is written.
 ///
 /// # Errors
@@ -83,6 +102,8 @@ pub fn write(path: &Path, text: &str) -> io::Result<()> {
 
 /// Interval between two checks for changes.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long files must stay unchanged before they count as completely written.
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// A set of files and their versions at the last check.
 #[derive(Debug)]
@@ -91,6 +112,8 @@ pub struct WatchedFiles {
     versions: Vec<Option<FileVersion>>,
     /// Set by SIGHUP: read the files again even if they have not changed.
     reload_requested: Arc<AtomicBool>,
+    /// When the last change was noticed, until it is reported as settled.
+    changed_at: Option<Instant>,
 }
 
 /// Identifies one version of a file.
@@ -113,7 +136,8 @@ impl WatchedFiles {
     /// Takes the present versions as the baseline. Read the files after this call, so that no change is
     /// missed.
     pub fn new(paths: Vec<PathBuf>) -> Self {
-        let mut files = Self { paths, versions: Vec::new(), reload_requested: Arc::default() };
+        let mut files =
+            Self { paths, versions: Vec::new(), reload_requested: Arc::default(), changed_at: None };
         files.versions = files.read_versions();
         files
     }
@@ -130,6 +154,7 @@ impl WatchedFiles {
 
     /// Whether the files should be read again.
     #[must_use]
+    #[expect(clippy::disallowed_methods, reason = "this measures how long real files stay unchanged")]
     pub fn have_changed(&mut self) -> bool {
         // Record the versions before the caller rereads the files, so that a write in between is detected at
         // the next check.
@@ -137,7 +162,20 @@ impl WatchedFiles {
         let requested = self.reload_requested.swap(false, Ordering::AcqRel);
         let changed = requested || versions != self.versions;
         self.versions = versions;
+        if changed {
+            self.changed_at = Some(Instant::now());
+        }
         changed
+    }
+
+    /// True once after each change that [`Self::have_changed`] has reported, when the files have stayed the same
+    /// for a while. A file that is being written in place can be valid and still lack entries, so sessions are
+    /// ended only then.
+    #[must_use]
+    pub fn have_settled(&mut self) -> bool {
+        self.changed_at.is_some_and(|at| at.elapsed() >= SETTLE_TIME)
+            && self.read_versions() == self.versions
+            && self.changed_at.take().is_some()
     }
 
     fn read_versions(&self) -> Vec<Option<FileVersion>> {
@@ -160,6 +198,34 @@ mod tests {
         fs::write(&path, utf16).unwrap();
         let error = read(&path).unwrap_err().to_string();
         assert!(error.contains("secrets") && error.contains("UTF-8"), "{error}");
+    }
+
+    #[test]
+    fn a_change_settles_once_and_not_while_the_file_is_still_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keys");
+        let mut files = WatchedFiles::new(vec![path.clone()]);
+        let wait =
+            |files: &mut WatchedFiles| files.changed_at = files.changed_at.unwrap().checked_sub(SETTLE_TIME);
+        assert!(!files.have_settled());
+        write(&path, "the first half").unwrap();
+        assert!(files.have_changed());
+        wait(&mut files);
+        write(&path, "the first half, and the second").unwrap();
+        assert!(!files.have_settled() && files.have_changed());
+        wait(&mut files);
+        assert!(files.have_settled() && !files.have_settled());
+    }
+
+    #[test]
+    fn an_empty_file_may_replace_one_entry_but_not_several() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keys");
+        write(&path, "\n").unwrap();
+        assert!(read_again(&path, 1).is_ok());
+        assert!(matches!(read_again(&path, 2), Err(SecretsError::Emptied { .. })));
+        write(&path, "# nobody\n").unwrap();
+        assert!(read_again(&path, 2).is_ok());
     }
 
     #[test]

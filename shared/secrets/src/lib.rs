@@ -22,7 +22,7 @@ mod tls;
 pub use certificate::Subject;
 pub use credentials::{CredentialsError, read_credentials};
 pub use expiry::report_expiry;
-pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
+pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, read_again, write};
 pub use gateways::{AUTHORITY_FILE, GatewayAddress, GatewayRoute, GatewayTrust};
 pub use operators::{LiveOperators, OperatorChange, key_digits};
 pub use tls::{TlsIdentity, client_config, server_config};

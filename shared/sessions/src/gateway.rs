@@ -186,6 +186,15 @@ impl ServiceFrontend {
         while let Some((id, decision)) = self.logons.as_mut().and_then(|logons| logons.poll(now)) {
             self.handle_decision(now, id, decision, out);
         }
+        // Close a revoked caller's connections without an `Error` message, so that the client logs on again. That
+        // tells it of the refusal, unless it has a certificate, which needs no password.
+        while let Some(caller) = self.logons.as_mut().and_then(|logons| logons.poll_revoked(now)) {
+            let own =
+                self.connections.iter().filter(|(_, connection)| connection.caller == caller.as_bytes());
+            for id in own.map(|(id, _)| *id).collect::<Vec<_>>() {
+                self.disconnect(id, None, out);
+            }
+        }
         // Close a connection whose logon has timed out without sending an `Error` message. The client would
         // treat that as a final rejection, whereas after a plain disconnect it tries again.
         while let Some(id) = self.logons.as_mut().and_then(|logons| logons.pending.poll_closed(now)) {

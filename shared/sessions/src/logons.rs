@@ -84,6 +84,13 @@ impl Logons {
         Ok(Some(Self { waker, ..Self::new(limits, Some(Box::new(thread))) }))
     }
 
+    /// Returns the next caller whose password was removed.
+    pub(crate) fn poll_revoked(&mut self, now: Nanos) -> Option<String> {
+        let caller = self.verifier.as_mut()?.poll_revoked()?;
+        self.pending.handle_revoked(now, caller.as_bytes());
+        Some(caller)
+    }
+
     /// Submits queued passwords to the verifier. If a check has finished, returns the connection and the
     /// decision on its logon.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<(ConnectionId, LogonDecision)> {

@@ -61,6 +61,20 @@ fn a_history_under_kills_of_the_leader_is_linearizable_and_each_change_is_publis
 }
 
 #[test]
+fn removing_a_password_ends_its_caller_and_its_subscriptions() {
+    let cluster = Cluster::start("unicast --secure --operator test");
+    let mut client = cluster.client(0);
+    let mut subscription = client.follow().unwrap();
+    client.request("set colour red").unwrap();
+    subscription.next_within(PATIENCE).unwrap().unwrap();
+
+    std::fs::write(cluster.directory.path().join("cluster.credentials"), "# nobody\n").unwrap();
+    let is_refused = |error| matches!(error, lockstep_cluster::Error::Refused(_));
+    assert!(subscription.next_within(PATIENCE).unwrap().is_err_and(is_refused));
+    assert!(client.request("get colour").is_err());
+}
+
+#[test]
 fn operators_drain_back_up_restore_and_read_the_log() {
     let mut cluster = Cluster::start("unicast");
     let request = |cluster: &Cluster, words| cluster.run(&format!("request --patience 120 {words}"));

@@ -4,6 +4,7 @@
 use crate::exchange::used_ids::RequestIds;
 use crate::session::core::PendingLogout;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
+use authentication::REVOKED_TEXT;
 use fix::DisconnectReason;
 use wire::Nanos;
 use wire::command::{LogoutReason, SessionLogout};
@@ -223,6 +224,20 @@ impl ClientSessions {
                 .unwrap_or_else(|| "the session's day is over: log on again".to_owned());
             client.logout(now, format_args!("{text}"));
         }
+    }
+
+    /// Ends the session whose password was removed, and the logons that have already shown that password.
+    pub(crate) fn handle_revoked(&mut self, now: Nanos, comp_id: &str, out: Out<'_>) {
+        self.logons.pending.handle_revoked(now, comp_id.as_bytes());
+        let Some(&index) = self.clients.by_comp_id.get(comp_id.as_bytes()) else { return };
+        if let Some((waiting, _)) = self.logons.duplicates.take_if(|duplicate| duplicate.client == index) {
+            out(SessionOutput::Close(waiting));
+        }
+        self.release_held(now, index, RequestIds::Unchecked, out);
+        self.clients[index].logout(now, format_args!("{REVOKED_TEXT}"));
+        self.process_outputs(now, index, out);
+        // Do not wait for the client's Logout reply, since it could send requests until then.
+        self.close_now(now, index, out);
     }
 
     /// Starts or stops draining this gateway. A draining gateway rejects logons, and logs each client out

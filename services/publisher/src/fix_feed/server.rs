@@ -6,7 +6,7 @@ use super::{Member, MemberLimits, PublicBooks, Updates};
 use anyhow::Context;
 use gateway::{
     ConnectionId, ConnectionRejection, IdentifiedConnection, LogonDecision, PasswordThread, PasswordVerifier,
-    PendingLogonLimits, PendingLogons, RejectedConnections, certified_comp_ids,
+    PendingLogonLimits, PendingLogons, REVOKED_TEXT, RejectedConnections, certified_comp_ids,
 };
 use node::{Clock, Configuration, Shutdown, Started};
 use secrets::TlsIdentity;
@@ -73,6 +73,8 @@ struct Connection {
     task: AbortHandle,
     /// Delivers the peer's identity to the connection's task once its Logon has been checked.
     identified: Option<oneshot::Sender<IdentifiedConnection>>,
+    /// The CompID, from the moment that the Logon has passed its check.
+    comp_id: Option<Vec<u8>>,
     /// The member's session, or `None` until the peer has been identified.
     session: Option<Rc<MemberSession>>,
 }
@@ -238,10 +240,25 @@ impl Shared {
                 connections.remove(&number).into_iter().for_each(|closed| closed.task.abort());
             }
             LogonDecision::Accept(identified) => {
-                let task = connections.get_mut(&number).and_then(|connection| connection.identified.take());
-                _ = task.map(|task| task.send(identified));
+                let Some(connection) = connections.get_mut(&number) else { return };
+                connection.comp_id = Some(identified.comp_id.clone());
+                _ = connection.identified.take().map(|task| task.send(identified));
             }
         }
+    }
+
+    /// Logs out the member whose password was removed, and closes the connections that were about to become its
+    /// session.
+    fn handle_revoked(&self, comp_id: &str) {
+        self.log_out(|other| other == comp_id, REVOKED_TEXT);
+        self.connections.borrow_mut().retain(|_, connection| {
+            let is_starting =
+                connection.session.is_none() && connection.comp_id.as_deref() == Some(comp_id.as_bytes());
+            if is_starting {
+                connection.task.abort();
+            }
+            !is_starting
+        });
     }
 
     /// Collects finished password checks, submits pending ones, and closes connections whose logon was
@@ -251,6 +268,10 @@ impl Shared {
         if let Some(mut passwords) = self.passwords.as_ref().map(RefCell::borrow_mut) {
             while let Some((number, verdict)) = passwords.poll() {
                 self.decide(number, logons.handle_verdict(now, number, verdict));
+            }
+            while let Some(comp_id) = passwords.poll_revoked() {
+                logons.handle_revoked(now, comp_id.as_bytes());
+                self.handle_revoked(&comp_id);
             }
             while passwords.has_room()
                 && let Some(check) = logons.poll_password_check(now)
@@ -347,8 +368,13 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
             own.logons.borrow_mut().handle_disconnected(number);
             own.connections.borrow_mut().remove(&number);
         });
-        let connection =
-            Connection { address, task: task.abort_handle(), identified: Some(sender), session: None };
+        let connection = Connection {
+            address,
+            task: task.abort_handle(),
+            identified: Some(sender),
+            comp_id: None,
+            session: None,
+        };
         shared.connections.borrow_mut().insert(number, connection);
         let mut logons = shared.logons.borrow_mut();
         let is_full = shared.connections.borrow().len() > fix.max_connections;

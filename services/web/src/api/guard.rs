@@ -184,14 +184,10 @@ impl Trader {
     /// Authenticates a token without charging the rate limit, which is left to the caller.
     pub(crate) fn authenticate(app: &App, token: &str) -> Result<Self, Problem> {
         let token = TokenHash::of_token(token.as_bytes());
-        if let Some(key) = app.keys.find(token) {
-            return Ok(Self {
-                session: key.session.id,
-                token,
-                scopes: key.scopes,
-                customer: None,
-                first_attempt: None,
-            });
+        if let Some(key) = app.keys.find(token)
+            && let Some(scopes) = app.keys.scopes_of(key.session.id)
+        {
+            return Ok(Self { session: key.session.id, token, scopes, customer: None, first_attempt: None });
         }
         let found = app.keys.trusted.as_ref().and_then(|_| app.state().keyring.find(token));
         let session = found.ok_or_else(|| unauthorized("no key has this token"))?;
@@ -207,12 +203,21 @@ impl Trader {
     /// Checks that the key has not been revoked or expired since the connection authenticated, and refreshes
     /// its scopes.
     pub(crate) fn revalidated(self, app: &App) -> Result<Self, Problem> {
+        let revoked = || unauthorized("this key is revoked: ask the exchange for a new one");
+        if !self.session.is_key() {
+            return app
+                .keys
+                .scopes_of(self.session)
+                .map(|scopes| Self { scopes, ..self })
+                .ok_or_else(revoked);
+        }
+        if !app.keys.serves_keys_of_log() {
+            return Err(unauthorized("this web node no longer serves this key: use another one"));
+        }
         match app.state().keyring.key(self.session) {
             None => Ok(self),
             Some(key) if key.is_valid_at(app.clock.now()) => Ok(Self { scopes: key.scopes, ..self }),
-            Some(key) if key.is_revoked != 0 => {
-                Err(unauthorized("this key is revoked: ask the exchange for a new one"))
-            }
+            Some(key) if key.is_revoked != 0 => Err(revoked()),
             Some(_) => Err(unauthorized("this key has expired: ask the exchange for a new one")),
         }
     }

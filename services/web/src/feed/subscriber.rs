@@ -134,6 +134,7 @@ impl Subscriber {
         mut requests: Receiver<Box<SubscriptionRequest>>,
     ) -> Result<(), Disconnected> {
         let mut current = app.channels.watch_current();
+        let mut grants = app.keys.subscribe();
         loop {
             tokio::select! {
                 request = requests.recv() => {
@@ -145,6 +146,7 @@ impl Subscriber {
                 () = sleep(PAUSE), if self.is_paused => self.send_updates(&app).await?,
                 // This cannot fail, because the sender outlives all connections.
                 Ok(()) = current.changed() => self.handle_current_changed(&app).await?,
+                Ok(()) = grants.changed() => self.end_invalid_subscriptions(&app).await?,
             }
         }
     }

@@ -22,6 +22,7 @@ pub(crate) use report::{LedgerReport, LedgerResult, ReportedBalance};
 pub(crate) use request::{CancelScope, ExchangeRequest, RequestKind};
 pub(crate) use session::{SessionConfig, TlsTrust};
 
+use crate::keys::Grants;
 use crate::pending::{PendingRequests, RequestOutcome};
 use client::Client;
 use node::Clock;
@@ -91,11 +92,59 @@ impl FixHandle {
     }
 }
 
+/// Runs the session of one entry of the key file.
+struct SessionTask {
+    config: SessionConfig,
+    clock: Clock,
+    pending: Arc<PendingRequests>,
+    ledger: Arc<PendingRequests<LedgerOutcome>>,
+    protocol: watch::Receiver<Option<Protocol>>,
+    route: watch::Sender<Option<Route>>,
+}
+
+impl SessionTask {
+    /// Keeps the session open whenever its key is granted. Returns when the node stops.
+    async fn run(mut self, mut grants: watch::Receiver<Grants>) {
+        let session = self.config.session;
+        while grants.wait_for(|grants| grants.contains_key(&session)).await.is_ok() {
+            let serving = async {
+                self.open().await;
+                std::future::pending::<()>().await;
+            };
+            let revoked = async { drop(grants.wait_for(|grants| !grants.contains_key(&session)).await) };
+            tokio::select! {
+                () = serving => {}
+                () = revoked => {}
+            }
+            // The session logs out once the requests that still hold its handle have finished.
+            self.route.send_replace(None);
+        }
+    }
+
+    /// Publishes the session's route, until that is the binary protocol. Returns `None` if the node stops first.
+    async fn open(&mut self) -> Option<()> {
+        let Self { config, clock, pending, ledger, protocol, route } = self;
+        if *protocol.wait_for(Option::is_some).await.ok()? == Some(Protocol::Fix) {
+            let ((requests, inbox), (up, is_up)) = (mpsc::channel(QUEUED_REQUESTS), watch::channel(false));
+            let mut client = FixClient::new(config.clone(), *clock, inbox, Arc::clone(pending), up);
+            client.ledger = Arc::clone(ledger);
+            let fix = tokio::spawn(client.run());
+            route.send_replace(Some(Route::Fix(FixHandle { requests, is_up })));
+            protocol.wait_for(|now| *now == Some(Protocol::Binary)).await.ok()?;
+            // Stop handing out FIX handles, and let the requests that hold one finish before switching.
+            route.send_replace(None);
+            fix.await.ok()?;
+        }
+        route.send_replace(Some(Route::Binary(binary::start(config.clone(), Arc::clone(pending)))));
+        Some(())
+    }
+}
+
 /// Sends requests to the exchange and returns their outcomes.
 #[derive(Debug)]
 pub(crate) struct OrderRouter {
-    /// Each session's route. It is `None` until the rules version is known, and while the session switches
-    /// protocol.
+    /// Each session's route. It is `None` until the rules version is known, while the session switches
+    /// protocol, and while its key is revoked.
     sessions: BTreeMap<SessionId, watch::Receiver<Option<Route>>>,
     trusted: Option<SessionId>,
     pending: Arc<PendingRequests>,
@@ -105,7 +154,8 @@ pub(crate) struct OrderRouter {
 }
 
 impl OrderRouter {
-    /// Starts a session for each configuration, in a task of its own, once `protocol` is known.
+    /// Starts a session for each configuration, in a task of its own, once `protocol` is known. A session
+    /// is logged out while `grants` lacks it.
     ///
     /// # Panics
     /// There is no runtime.
@@ -115,28 +165,13 @@ impl OrderRouter {
         clock: Clock,
         pending: &Arc<PendingRequests>,
         protocol: &watch::Receiver<Option<Protocol>>,
+        grants: &watch::Receiver<Grants>,
     ) -> Self {
         let ledger = Arc::<PendingRequests<LedgerOutcome>>::default();
         let open = |config: SessionConfig| {
             let (session, (route, routes)) = (config.session, watch::channel(None));
-            let (pending, ledger, mut protocol) =
-                (Arc::clone(pending), Arc::clone(&ledger), protocol.clone());
-            tokio::spawn(async move {
-                if *protocol.wait_for(Option::is_some).await.ok()? == Some(Protocol::Fix) {
-                    let ((requests, inbox), (up, is_up)) =
-                        (mpsc::channel(QUEUED_REQUESTS), watch::channel(false));
-                    let mut client = FixClient::new(config.clone(), clock, inbox, Arc::clone(&pending), up);
-                    client.ledger = ledger;
-                    let fix = tokio::spawn(client.run());
-                    route.send_replace(Some(Route::Fix(FixHandle { requests, is_up })));
-                    protocol.wait_for(|now| *now == Some(Protocol::Binary)).await.ok()?;
-                    // Stop handing out FIX handles, and let the requests that hold one finish before
-                    // switching.
-                    route.send_replace(None);
-                    fix.await.ok()?;
-                }
-                route.send_replace(Some(Route::Binary(binary::start(config, pending))))
-            });
+            let (pending, ledger, protocol) = (Arc::clone(pending), Arc::clone(&ledger), protocol.clone());
+            tokio::spawn(SessionTask { config, clock, pending, ledger, protocol, route }.run(grants.clone()));
             (session, routes)
         };
         let trusted = configs.iter().find(|config| config.is_trusted).map(|config| config.session);

@@ -19,7 +19,7 @@ use testing::wait::PATIENCE;
 
 const BOOK: &str = "263=1|264=0|265=1|267=3|269=0|269=1|269=2|146=1|55=AMZN|";
 
-fn plan(more: &str) -> LocalPlan {
+pub(crate) fn plan(more: &str) -> LocalPlan {
     LocalPlan {
         sequencers: 1,
         engines: 1,
@@ -32,7 +32,12 @@ fn plan(more: &str) -> LocalPlan {
 }
 
 /// Starts a cluster whose publisher has an address under this key, and the other keys.
-fn start(plan: &LocalPlan, directory: &Path, key: &str, others: &str) -> (LocalCluster, SocketAddrV4) {
+pub(crate) fn start(
+    plan: &LocalPlan,
+    directory: &Path,
+    key: &str,
+    others: &str,
+) -> (LocalCluster, SocketAddrV4) {
     let path = plan.write(directory).unwrap();
     let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, Ports::default().tcp().unwrap());
     let text = std::fs::read_to_string(&path).unwrap();
@@ -44,7 +49,7 @@ fn start(plan: &LocalPlan, directory: &Path, key: &str, others: &str) -> (LocalC
 }
 
 /// Sends a Logon with more fields. Returns the first bytes of the answer; none if the connection is closed.
-fn answer_to_logon(mut stream: impl Read + Write, comp_id: &str, more: &str) -> String {
+pub(crate) fn answer_to_logon(mut stream: impl Read + Write, comp_id: &str, more: &str) -> String {
     let time = String::from_utf8(fix::timestamp::to_text(Clock::start().now()).to_vec()).unwrap();
     let body =
         format!("35=A|49={comp_id}|56=LOCKSTEP|34=1|52={time}|98=0|108=60|141=Y|{more}").replace('|', "\x01");
@@ -67,7 +72,7 @@ fn answer_to_logon(mut stream: impl Read + Write, comp_id: &str, more: &str) -> 
 }
 
 /// Waits until the publisher has caught up, so that it accepts a Logon.
-fn wait_for_publisher<S: Read + Write>(connect: impl Fn() -> S, more: &str) {
+pub(crate) fn wait_for_publisher<S: Read + Write>(connect: impl Fn() -> S, more: &str) {
     wait::until("the publisher accepts a Logon", || {
         answer_to_logon(connect(), "CLIENT1", more).contains("|35=A|")
     });

@@ -27,7 +27,7 @@ pub(crate) fn credential(comp_id: &str, password: &str) -> String {
 }
 
 /// Replaces a file atomically. Only its owner can read it.
-fn place(path: &Path, text: &str) {
+pub(crate) fn place(path: &Path, text: &str) {
     let new = path.with_extension("new");
     std::fs::write(&new, text).unwrap();
     std::fs::set_permissions(&new, std::fs::Permissions::from_mode(0o600)).unwrap();

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use testing::wait;
 
 /// Two web nodes. Each has a session for the same token of participant 2, and a trusted one.
-fn start() -> Cluster {
+pub(crate) fn start() -> Cluster {
     start_with(|_| token_of(1))
 }
 
@@ -43,7 +43,7 @@ fn clients(cluster: &Cluster, token: &str) -> [HttpClient; 2] {
     [1, 2].map(|web| client(cluster, web, token))
 }
 
-fn client(cluster: &Cluster, web: usize, token: &str) -> HttpClient {
+pub(crate) fn client(cluster: &Cluster, web: usize, token: &str) -> HttpClient {
     let address = cluster.cluster.configuration().node(&format!("web-{web}")).unwrap().api.unwrap();
     let client = HttpClient { address, token: Some(token.to_owned()) };
     let is_known = || {
@@ -54,7 +54,7 @@ fn client(cluster: &Cluster, web: usize, token: &str) -> HttpClient {
 }
 
 /// Creates a key of participant 3, and returns its number and its token.
-fn create_key(cluster: &Cluster, scopes: &str) -> (String, String) {
+pub(crate) fn create_key(cluster: &Cluster, scopes: &str) -> (String, String) {
     let command = ["create-key", "3", "--may", scopes, "--by", "test", "--why", "test", "--yes"];
     let output = cluster.cluster.console(&command).unwrap();
     let after = |prefix| {

@@ -13,8 +13,11 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -35,8 +38,11 @@ type Transport struct {
 	Patience time.Duration
 	// How long one attempt may take: 10 seconds by default.
 	Timeout time.Duration
-	// Base makes each attempt. It is http.DefaultTransport by default.
+	// Base makes each attempt. It is http.DefaultTransport by default. To trust a private authority, use an http.Transport with
+	// TLSClientConfig.RootCAs.
 	Base http.RoundTripper
+	// AllowUnencrypted sends the token to http:// addresses beyond loopback, where anybody on the path can read it.
+	AllowUnencrypted bool
 
 	node atomic.Int64
 	day  atomic.Pointer[tradingDay]
@@ -69,6 +75,12 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	if len(t.Addresses) == 0 {
 		return nil, errors.New("Transport.Addresses is empty: name the web nodes, as in http://127.0.0.1:8080")
 	}
+	if (t.Token != "" || request.Header.Get("Authorization") != "") && !t.AllowUnencrypted {
+		if at := slices.IndexFunc(t.Addresses, isExposed); at >= 0 {
+			return nil, fmt.Errorf("nothing was sent, since the token would cross the network to %s unencrypted: use the web node's https:// address. "+
+				"On a private link, Transport.AllowUnencrypted sends it anyway", t.Addresses[at])
+		}
+	}
 	c, err := newCall(request, body)
 	if err != nil {
 		return nil, err
@@ -100,6 +112,15 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	response.Request, response.Body, response.ContentLength = request, io.NopCloser(bytes.NewReader(retry.body)), int64(len(retry.body))
 	return response, nil
+}
+
+// isExposed reports whether others on the network can read a request to the address. Names are not looked up, since the answer can change.
+func isExposed(address string) bool {
+	parsed, err := url.Parse(address)
+	if err != nil || parsed.Scheme == "https" {
+		return err != nil
+	}
+	return !strings.EqualFold(parsed.Hostname(), "localhost") && !net.ParseIP(parsed.Hostname()).IsLoopback()
 }
 
 func (t *Transport) setDay(header http.Header) {

@@ -3,6 +3,7 @@
 
     ./client.py --port 9878 --sender CLIENT1 buy 10 AMZN 223.50
     ./client.py --port 9878 --sender CLIENT1                     # only listens; what was missed meanwhile is told first
+    ./client.py --host host-1 --ca ca.pem --sender CLIENT1 --password-file CLIENT1.password
 
 Python 3.8 or later, nothing else. It is there to be read: the numbers of a session are kept in a file beside it, and that is all
 that it takes to miss nothing. docs/reference/fix.md says what the messages mean.
@@ -10,9 +11,11 @@ that it takes to miss nothing. docs/reference/fix.md says what the messages mean
 
 import argparse
 import datetime
+import ipaddress
 import json
 import pathlib
 import socket
+import ssl
 import sys
 import time
 
@@ -42,6 +45,8 @@ class Session:
         self.heartbeat = options.heartbeat
         self.numbers = Numbers(options.numbers or f"{options.sender}.numbers.json")
         self.socket = socket.create_connection((options.host, options.port), timeout=10)
+        if options.ca:
+            self.socket = ssl.create_default_context(cafile=options.ca).wrap_socket(self.socket, server_hostname=options.host)
         self.socket.settimeout(0.2)
         self.unread = b""
         self.last_sent = time.monotonic()
@@ -58,14 +63,16 @@ class Session:
         self.socket.sendall(text + f"10={sum(text) % 256:03}{SOH}".encode())
         self.last_sent = time.monotonic()
 
-    def log_on(self, reset):
+    def log_on(self, reset, password):
         if reset:
             self.numbers.next_out = self.numbers.next_in = 1
         more = [(141, "Y")] if reset else []
+        if password:  # FIX 4.2 has no field for it, and uses RawData
+            more += [(95, len(password.encode())), (96, password)] if self.version == "FIX.4.2" else [(554, password)]
         self.send("A", (98, 0), (108, self.heartbeat), *more)
         answer = self.next_message(patience=10)
         if answer is None:
-            sys.exit("the exchange has closed the connection: is the CompID one of its sessions, and the version its own?")
+            sys.exit("the exchange has closed the connection: is the CompID one of its sessions, and are the version, the password and TLS right?")
         if answer[35] != "A":
             sys.exit(f"the exchange does not let us on: {answer.get(58, answer)}")
         self.handle(answer)
@@ -120,6 +127,13 @@ def now():
     return datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%d-%H:%M:%S.%f")[:-3]
 
 
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
+
+
 def describe(message):
     """One line for a person."""
     text = f": {message[58]}" if 58 in message else ""
@@ -135,6 +149,9 @@ def main():
     parser.add_argument("--host", default="127.0.0.1")
     parser.add_argument("--port", type=int, default=9878)
     parser.add_argument("--sender", required=True, help="our CompID")
+    parser.add_argument("--password-file", type=pathlib.Path, help="a file with the session's password")
+    parser.add_argument("--ca", help="connect with TLS, and trust the authority in this file")
+    parser.add_argument("--allow-unencrypted", action="store_true", help="send the password without TLS beyond loopback")
     parser.add_argument("--target", default="LOCKSTEP", help="the exchange's CompID")
     parser.add_argument("--version", default="FIX.4.4", choices=["FIX.4.2", "FIX.4.4"])
     parser.add_argument("--heartbeat", type=int, default=30, help="seconds")
@@ -145,9 +162,13 @@ def main():
     options = parser.parse_args()
     if len(options.order) not in (0, 4):
         parser.error("an order is: buy|sell QTY SYMBOL PRICE")
+    if options.password_file and not (options.ca or options.allow_unencrypted or is_loopback(options.host)):
+        sys.exit(f"the password would cross the network to {options.host} unencrypted: connect to the gateway's TLS port, and name "
+                 "its authority with --ca. On a private link, --allow-unencrypted sends it anyway")
+    password = options.password_file and options.password_file.read_text(encoding="utf-8-sig").rstrip("\r\n")
 
     session = Session(options)
-    session.log_on(options.reset)
+    session.log_on(options.reset, password)
     print("logged on", flush=True)
     if options.order:
         side, qty, symbol, price = options.order

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,9 +34,13 @@ func main() {
 		words := strings.Fields(input.Text())
 		millis, _ := strconv.Atoi(words[2])
 		transport := &lockstep.Transport{Addresses: words[1:2], Patience: time.Duration(millis) * time.Millisecond, Timeout: patience}
+		transport.Token, transport.AllowUnencrypted = "secret", slices.Contains(words, "allow-unencrypted")
 		result, err := call(words[0], lockstep.NewClient(transport))
 		if err != nil {
 			result = strings.TrimPrefix(fmt.Sprintf("%T", errors.Unwrap(err)), "*lockstep.")
+			if strings.Contains(err.Error(), "unencrypted") {
+				result = "unencrypted"
+			}
 			log.Print(err)
 		}
 		fmt.Println(result)

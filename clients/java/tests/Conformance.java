@@ -31,8 +31,11 @@ public final class Conformance {
     private final Set<String> placed = new HashSet<>();
     private int count;
 
-    private Conformance(List<String> addresses, Duration patience) {
-        var client = new Lockstep(addresses, System.getenv("TOKEN"), patience, PATIENCE, HttpClient.newBuilder());
+    private Conformance(List<String> addresses, Duration patience, boolean allowsUnencrypted) {
+        var client = new Lockstep(addresses, System.getenv().getOrDefault("TOKEN", "secret"), patience, PATIENCE, HttpClient.newBuilder());
+        if (allowsUnencrypted) {
+            client.allowUnencrypted();
+        }
         account = new AccountApi(client);
         orders = new OrdersApi(client);
         wallet = new WalletApi(client);
@@ -41,15 +44,18 @@ public final class Conformance {
     public static void main(String[] arguments) throws Exception {
         if (arguments[0].equals("failover")) {
             var addresses = List.of(System.getenv("API").split(" "));
-            new Conformance(addresses, PATIENCE).failover(addresses);
+            new Conformance(addresses, PATIENCE, false).failover(addresses);
             return;
         }
         while (INPUT.hasNextLine()) {
             String[] words = INPUT.nextLine().split(" ");
             try {
-                System.out.println(new Conformance(List.of(words[1]), Duration.ofMillis(Long.parseLong(words[2]))).call(words[0]));
+                var patience = Duration.ofMillis(Long.parseLong(words[2]));
+                System.out.println(new Conformance(List.of(words[1]), patience, List.of(words).contains("allow-unencrypted")).call(words[0]));
             } catch (LockstepException failed) {
                 System.out.println(failed.getClass().getSimpleName());
+            } catch (IllegalStateException refused) {
+                System.out.println(refused.getMessage().contains("unencrypted") ? "unencrypted" : refused);
             }
         }
     }

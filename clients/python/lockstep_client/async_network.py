@@ -10,7 +10,7 @@ import aiohttp
 from websockets.asyncio.client import ClientConnection, connect
 
 from .attempts import NoResponse, NotSent, Response
-from .network import POOL_SIZE, STREAM_OPTIONS
+from .network import POOL_SIZE, STREAM_OPTIONS, check_redirect
 
 
 class AsyncSocket:
@@ -81,7 +81,9 @@ class AsyncNetwork:
 
     async def open_socket(self, url: str) -> AsyncSocket:
         tls = (self._tls or True) if url.startswith("wss") else None
-        socket = AsyncSocket(await connect(url, ssl=tls, proxy=self._proxy, open_timeout=self._timeout, **STREAM_OPTIONS))
+        connection = await connect(url, ssl=tls, proxy=self._proxy, open_timeout=self._timeout, **STREAM_OPTIONS)
+        socket = AsyncSocket(connection)
+        check_redirect(url, connection.protocol.uri)
         self._sockets.add(socket)
         return socket
 

@@ -13,6 +13,7 @@ from urllib.parse import unquote
 import urllib3
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from websockets.sync.client import ClientConnection, connect
+from websockets.uri import WebSocketURI, parse_uri
 
 from .attempts import NoResponse, NotSent, Response
 
@@ -69,6 +70,12 @@ def close_in_background(connection: ClientConnection, owner_pid: int) -> None:
             Thread(target=connection.close, daemon=True).start()
 
 
+def check_redirect(url: str, reached: WebSocketURI) -> None:
+    """The library follows redirects, but only the given address is known to be safe for the token in the first message."""
+    if not reached.secure and reached != parse_uri(url):
+        raise ConnectionError(f"{url} redirects to {reached.host} without TLS: use the web node's own address")
+
+
 class Network:
     def __init__(self, timeout: float, tls: ssl.SSLContext | None, proxy: str | None) -> None:
         self._timeout, self._tls, self._proxy = timeout, tls, proxy
@@ -86,7 +93,9 @@ class Network:
 
     def open_socket(self, url: str) -> Socket:
         tls = self._tls if url.startswith("wss") else None
-        socket = Socket(connect(url, ssl=tls, proxy=self._proxy, open_timeout=self._timeout, **STREAM_OPTIONS).__enter__())
+        connection = connect(url, ssl=tls, proxy=self._proxy, open_timeout=self._timeout, **STREAM_OPTIONS).__enter__()
+        socket = Socket(connection)
+        check_redirect(url, connection.protocol.uri)
         self._sockets.add(socket)
         return socket
 

@@ -1,6 +1,7 @@
 """Checks the helper of a generated Java or Go client against outcomes.json.
 
-The arguments are a command. For each line `CALL ADDRESS PATIENCE_IN_MILLISECONDS` that it reads, it makes the call and prints the outcome.
+The arguments are a command. For each line `CALL ADDRESS PATIENCE_IN_MILLISECONDS [allow-unencrypted]` that it reads, it makes the
+call with a token and prints the outcome.
 """
 
 import json
@@ -57,6 +58,12 @@ def main() -> None:
             ids = {terms.get("clientOrderId") or terms["idempotencyKey"] for terms in items} or {request.key for request in node.seen}
             assert len(ids) == (2 if items else 1) and (case["call"] != "order" or None not in ids), (case, ids)
             assert "days" not in case or [request.day for request in node.seen] == case["days"], (case, node.seen)
+        # 0.0.0.0 is no loopback address, but leads to this test's own server.
+        for host, option, expected in [("0.0.0.0", "", "unencrypted"), ("0.0.0.0", "allow-unencrypted", "ok"), ("localhost", "", "ok")]:
+            with serving(CompleteNode, answers=["200"], day="7", seen=[], probes=0) as node:
+                print("order", node.address.replace("127.0.0.1", host), 120_000, option, file=helper.stdin, flush=True)
+                assert helper.stdout.readline().strip() == expected, (host, option)
+            assert (node.probes + len(node.seen) > 0) == (expected == "ok"), (host, option)
     sys.exit(helper.returncode)
 
 

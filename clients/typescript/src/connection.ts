@@ -27,7 +27,8 @@ export class Connection<M> {
     private readonly onHeartbeat: () => void,
   ) {
     const url = `${address.replace(/^http/, 'ws')}/v1/stream`;
-    if (IS_NODE) this.nodeSocket = new NodeSocket(url, { ...client.clientOptions.webSocket });
+    // A redirect could lead the token to an address without TLS.
+    if (IS_NODE) this.nodeSocket = new NodeSocket(url, { ...client.clientOptions.webSocket, followRedirects: false });
     this.nodeSocket?.on('upgrade', (response) => response.socket.unref()).on('pong', () => this.beat());
     this.socket = (this.nodeSocket as WebSocket | undefined) ?? new WebSocket(url);
     this.socket.onopen = () => this.open(subscription);

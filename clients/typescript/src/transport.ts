@@ -29,6 +29,8 @@ export interface ClientOptions {
   fetch?: Fetch;
   /** Options of the package `ws` for subscriptions in Node.js, such as `ca` or `agent`. */
   webSocket?: object;
+  /** Sends the token to `http://` addresses beyond loopback, where anybody on the path can read it. This is for a private link. */
+  allowUnencrypted?: boolean;
 }
 
 export interface CallOptions extends Pick<ClientOptions, 'patience' | 'timeout'> {
@@ -42,6 +44,11 @@ interface Call extends HttpRequest {
   name: string;
   query?: Record<string, unknown>;
   takesKey?: boolean;
+}
+
+/** Whether others on the network can read a request to this address. `URL` gives every spelling of an IP address one form. */
+function isExposed(address: string): boolean {
+  return address.startsWith('http:') && !/^(localhost|127(\.\d+){3}|\[::1\]|\[::ffff:7f..:\w+\])$/.test(new URL(address).hostname);
 }
 
 function withQuery(path: string, query: Call['query'] = {}): string {
@@ -79,6 +86,13 @@ export class Transport {
       throw new TypeError(`${JSON.stringify(addresses)} are no addresses of web nodes: write them as in http://127.0.0.1:8080`);
     }
     this.#token = token?.trim();
+    const exposed = this.#token && !options.allowUnencrypted && this.addresses.find(isExposed);
+    if (exposed) {
+      throw new TypeError(
+        `the token would cross the network to ${new URL(exposed).hostname} unencrypted: use the web node's https:// address. ` +
+          'On a private link, the option allowUnencrypted sends it anyway',
+      );
+    }
     this.#options = { ...options };
     this.patience = options.patience ?? 30_000;
     this.timeout = options.timeout ?? 10_000;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { type Batch, Client, type NewOrder, Unavailable } from 'lockstep-client';
+import { AdminClient, type Batch, Client, type NewOrder, Unavailable } from 'lockstep-client';
 
 const order: NewOrder = { symbol: 'A', side: 'buy', price: '1', quantity: '1' };
 const calls: Record<string, (client: Client) => Promise<unknown>> = {
@@ -48,6 +48,19 @@ for (const each of JSON.parse(readFileSync(process.argv[2], 'utf8'))) {
     (error) => error.name,
   );
   assert.deepEqual([outcome, ids.size], [each.outcome, each.call === 'batch' ? 2 : 1], `${JSON.stringify(each)}: ${outcome}`);
+}
+
+// 0.0.0.0 is no loopback address, but leads to this test's own server.
+const remote = address.replace('127.0.0.1', '0.0.0.0');
+answers = ['200'];
+await new Client(remote, undefined, { timeout: 120_000 }).getAccount();
+await new Client(remote, 'secret', { timeout: 120_000, allowUnencrypted: true }).getAccount();
+// Creating a client opens no connection.
+for (const kind of [Client, AdminClient]) {
+  for (const exposed of [remote, 'http://localhost.example', 'http://127.0.0.1.example', 'http://127.0.0.1:1@web.example']) {
+    assert.throws(() => new kind([address, exposed], 'secret'), /https:.*allowUnencrypted/);
+  }
+  assert.doesNotThrow(() => new kind(['https://web.example', 'http://LOCALHOST:1', 'http://[::1]:1', 'http://127.8.9.10'], 'secret'));
 }
 
 await once(server.close(), 'close');

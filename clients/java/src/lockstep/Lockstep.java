@@ -16,6 +16,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLHandshakeException;
 import lockstep.web.ApiClient;
 
@@ -33,12 +34,17 @@ public final class Lockstep extends ApiClient {
     /** An outdated trading day is safe, but would turn the first lost response into an unknown outcome. */
     private static final Duration DAY_CACHE_TIME = Duration.ofMinutes(10);
 
+    /** The addresses that hide a token from the network. Names are not looked up, since the answer can change. */
+    private static final Pattern SAFE_ADDRESS = Pattern.compile(
+            "https://.+|http://((?i:localhost)|127(\\.(25[0-5]|2[0-4]\\d|1?\\d?\\d)){3}|\\[(::|(0:){7})1])(:\\d+)?(/.*)?");
+
     private record TradingDay(String value, long expiryNanos) {}
 
     private final List<String> addresses;
     private final String token;
     private final Duration patience, timeout;
     private final HttpClient base;
+    private volatile boolean allowsUnencrypted;
     private volatile int currentNode;
     private volatile TradingDay day;
 
@@ -56,9 +62,30 @@ public final class Lockstep extends ApiClient {
         this.token = token;
         this.patience = patience;
         this.timeout = timeout;
+        // A redirect could lead the token to an address without TLS.
+        http.followRedirects(HttpClient.Redirect.NEVER);
         // Connecting times out first, because only that timeout proves that nothing was sent.
         base = http.version(HttpClient.Version.HTTP_1_1).connectTimeout(timeout.dividedBy(2)).build();
         updateBaseUri("http://lockstep");
+    }
+
+    /**
+     * Sends the token to {@code http://} addresses beyond loopback, where anybody on the path can read it. Without this, a call to
+     * such an address throws an {@link IllegalStateException} and sends nothing.
+     */
+    public Lockstep allowUnencrypted() {
+        allowsUnencrypted = true;
+        return this;
+    }
+
+    private void checkEncryption(HttpRequest request) {
+        boolean hasToken = token != null || request.headers().firstValue("Authorization").isPresent();
+        for (String address : addresses) {
+            if (hasToken && !allowsUnencrypted && !SAFE_ADDRESS.matcher(address).matches()) {
+                throw new IllegalStateException("nothing was sent, since the token would cross the network to " + address
+                        + " unencrypted: use the web node's https:// address. On a private link, allowUnencrypted() sends it anyway");
+            }
+        }
     }
 
     @Override
@@ -75,6 +102,7 @@ public final class Lockstep extends ApiClient {
         private JsonNode json;
 
         InterceptingHttpClient.Reply run(HttpRequest request, byte[] body) throws InterruptedException {
+            checkEncryption(request);
             Call call = new Call(request, body);
             URI uri = request.uri();
             String target = uri.getRawPath() + (uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery());

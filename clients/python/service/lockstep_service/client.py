@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from .errors import Panicked, Refused, ReplyLost, TooLarge, Unavailable, Unknown
-from .link import RETRY_INTERVAL, Access, Link, parse_address
+from .link import RETRY_INTERVAL, Access, Link, is_loopback, parse_address
 from .protocol import MAX_REQUEST_BYTES, READS_LONG_REPLIES, Kind, Message
 from .subscription import Cursor, Subscription
 
@@ -40,17 +40,32 @@ class Client:
     certificate. `caller` is the name to log on with, proved by `password` or by that certificate. A request is retried for
     `timeout` seconds; a logon that has begun may take up to ten more.
 
+    Beyond loopback, a password needs `tls`. `allow_unencrypted` sends it without, so that anybody on the path can read it.
+
     A client has one request in flight. Give each thread and each process a client of its own.
     """
 
     def __init__(
-        self, gateways: Iterable[str], *, tls: ssl.SSLContext | None = None, caller: str | None = None, password: str = "", timeout: float = 30.0
+        self,
+        gateways: Iterable[str],
+        *,
+        tls: ssl.SSLContext | None = None,
+        caller: str | None = None,
+        password: str = "",
+        timeout: float = 30.0,
+        allow_unencrypted: bool = False,
     ) -> None:
         addresses = [parse_address(gateway) for gateway in ([gateways] if isinstance(gateways, str) else gateways)]
         if not addresses:
             raise ValueError("there is no gateway: name at least one, as host:port")
         if password and caller is None:
             raise ValueError("a password needs the name of its caller: add caller=")
+        exposed = [host for host, _ in addresses if not is_loopback(host)]
+        if password and exposed and tls is None and not allow_unencrypted:
+            raise ValueError(
+                f"the password would cross the network to {exposed[0]} unencrypted: use the gateways' clients_tls addresses, with "
+                'tls=ssl.create_default_context(cafile="ca.pem"). On a private link, allow_unencrypted=True sends it anyway'
+            )
         self.timeout = timeout
         self._link = Link(Access(addresses, tls, None if caller is None else f"{caller}\0{password}".encode()))
         self._token = secrets.randbits(64)

@@ -1,5 +1,6 @@
 """The connection to one gateway at a time, with TLS, the logon and the choice of the next gateway."""
 
+import ipaddress
 import socket
 import ssl
 import time
@@ -21,6 +22,15 @@ def parse_address(address: str) -> tuple[str, int]:
     if not host or not port.isdecimal() or int(port) > 65_535:
         raise ValueError(f"{address!r} is not the address of a gateway: write host:port")
     return host.strip("[]"), int(port)
+
+
+def is_loopback(host: str) -> bool:
+    """Names other than localhost are not looked up, since the answer can change before a reconnect."""
+    try:
+        address = ipaddress.ip_address(host)
+    except ValueError:
+        return host.lower() == "localhost"
+    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
 
 
 @dataclass(frozen=True)

@@ -56,6 +56,14 @@ class Outcomes(unittest.TestCase):
         self.assertEqual(second.received[0].payload, b"alice\0secret")
         self.assertEqual(second.received[1:], first.received[2:] * 2)
 
+    def test_beyond_loopback_a_password_is_sent_unencrypted_only_on_request(self) -> None:
+        # 0.0.0.0 is no loopback address, but leads to this test's own gateway.
+        gateway = Gateway([LOGGED_ON, OPENED, REPLY])
+        remote = [gateway.address.replace("127.0.0.1", "0.0.0.0")]
+        self.assertRaisesRegex(ValueError, "tls=.*allow_unencrypted", service.Client, remote, caller="alice", password="secret")
+        with service.Client(remote, caller="alice", password="secret", timeout=120, allow_unencrypted=True) as caller:
+            self.assertEqual(caller.request("add 1"), REPLY.payload)
+
     def test_an_expired_session_is_replaced_if_no_copy_is_in_doubt(self) -> None:
         self.assertEqual(request(Gateway([LOGGED_ON, BUSY, OPENED, BUSY, EXPIRED, OPENED, REPLY])), REPLY.payload)
 

@@ -112,7 +112,8 @@ const PATIENCE = 15_000;
 /** Milliseconds for a request that is not repeated, such as an operator's instruction. */
 const SINGLE_TIMEOUT = 120_000;
 
-const connect = (token?: string) => new Calls(location.origin, token, { patience: PATIENCE });
+// The page talks only to the web node that has served it. That is without TLS only where its operator has allowed it.
+const connect = (token?: string) => new Calls(location.origin, token, { patience: PATIENCE, allowUnencrypted: true });
 let current: Calls | undefined;
 
 /** The client of the user who is signed in. */

@@ -177,6 +177,15 @@ fn the_python_clients_report_the_outcome_of_scripted_responses() {
 }
 
 #[test]
+fn the_python_clients_send_no_token_unencrypted_beyond_loopback() {
+    if has("OpenSSL (apt-get install openssl)", "openssl", &["version"])
+        && let Some(python) = Installation::python()
+    {
+        succeed(&mut python.shell(r#"python3 "$ROOT/clients/python/tests/encryption.py""#));
+    }
+}
+
+#[test]
 fn the_python_clients_work_in_scripts_under_gunicorn_and_in_fastapi() {
     let Some(python) = Installation::python() else { return };
     let (_market, variables) = start_market();

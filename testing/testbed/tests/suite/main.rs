@@ -25,6 +25,7 @@ mod contract_console;
 mod contract_failover;
 mod customer_views;
 mod deployment;
+mod encrypted_clients;
 mod end_to_end;
 #[cfg(lockstep_planted)]
 mod engine_panic;
@@ -69,6 +70,7 @@ mod readers;
 mod recovery;
 mod relay;
 mod repeated_writes;
+mod revocation;
 mod sample_client;
 mod schema;
 mod shapes;

@@ -3,9 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod alerts;
-mod init;
 #[cfg(feature = "coordinator")]
 mod coordinate;
+mod init;
 mod log;
 mod orderly_market;
 mod replay;

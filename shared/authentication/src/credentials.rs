@@ -59,11 +59,12 @@ impl CredentialStore {
         Self::parse_lines(path, &secrets::read_again(path, self.count())?, sessions)
     }
 
-    /// Parses the contents of a credentials file, which must have a credential. `path` is used only in error
+    /// Parses the contents of a credentials file, which must have a credential unless there are no `sessions`. `path` is used only in error
     /// messages.
     pub fn parse(path: &Path, text: &str, sessions: Option<&[String]>) -> Result<Self, CredentialsError> {
         let store = Self::parse_lines(path, text, sessions)?;
-        if store.hashes.is_empty() {
+        // A new exchange may have no session yet.
+        if store.hashes.is_empty() && sessions.is_none_or(|sessions| !sessions.is_empty()) {
             let reason = "it holds no credential: no client could log on".to_owned();
             return Err(CredentialsError::Refused { path: path.to_owned(), line: 1, reason });
         }

@@ -25,8 +25,7 @@ impl GatewayAddress {
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, has_tls: bool) -> Option<Self> {
         let socket = node.reachable(if has_tls { node.listeners.fix_tls } else { node.listeners.fix }?);
-        let is_named = has_tls && socket.ip() == *node.address.ip();
-        let host = if is_named { configuration.host_of(node) } else { socket.ip().to_string() };
+        let host = if has_tls { configuration.host_at(node, socket.ip()) } else { socket.ip().to_string() };
         Some(Self { socket, host })
     }
 

@@ -71,7 +71,7 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     args.drive.check(&configuration)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let clients = match args.clients.as_slice() {
-        [] if is_on_loopback(&configuration) => fix_clients(&configuration),
+        [] if configuration.is_on_loopback() => fix_clients(&configuration),
         [] => anyhow::bail!(
             "this cluster is on a network, so its sessions may be those of real members, whose money the load would trade. \
              Name the sessions to trade on, as in --clients TEST1,TEST2"
@@ -101,16 +101,6 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether all nodes are on this host, and no client of another host can reach them to trade.
-fn is_on_loopback(configuration: &Configuration) -> bool {
-    configuration.nodes.iter().all(|node| {
-        let mut listeners =
-            [node.listeners.fix, node.listeners.fix_tls, node.listeners.api].into_iter().flatten();
-        node.address.ip().is_loopback()
-            && listeners.all(|listener| listener.ip().to_canonical().is_loopback())
-    })
-}
-
 /// The sessions that no web node logs on, for an API key or for itself.
 fn fix_clients(configuration: &Configuration) -> Vec<String> {
     let of_node = |node| ApiKey::of_node(node).into_values().chain(ApiKey::own_of_node(node));
@@ -120,8 +110,8 @@ fn fix_clients(configuration: &Configuration) -> Vec<String> {
     all.filter(|comp_id| !of_keys.contains(comp_id)).collect()
 }
 
-/// The clients' passwords, by CompID.
-fn passwords(path: &Path) -> anyhow::Result<BTreeMap<String, Secret>> {
+/// Reads the clients' passwords, by CompID.
+pub fn passwords(path: &Path) -> anyhow::Result<BTreeMap<String, Secret>> {
     let lines = secrets::read_credentials(path, &secrets::read(path)?)?;
     Ok(lines.into_iter().map(|(comp_id, (_, password))| (comp_id, password)).collect())
 }

@@ -11,7 +11,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
-use secrets::Subject;
+use secrets::{AUTHORITY_FILE as AUTHORITY, Subject};
 use std::collections::BTreeSet;
 use std::fs::Permissions;
 use std::io::Write;
@@ -19,7 +19,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
-const AUTHORITY: &str = "ca.pem";
 const AUTHORITY_KEY: &str = "ca-key.pem";
 const CERTIFICATE: &str = "gateways.pem";
 const KEY: &str = "gateways-key.pem";

@@ -38,6 +38,7 @@ impl BinaryLoad {
     pub(super) fn start(
         configuration: &Configuration,
         comp_id: &str,
+        password: Option<&fix::Secret>,
         patience: Nanos,
     ) -> anyhow::Result<Self> {
         let session = configuration
@@ -48,8 +49,12 @@ impl BinaryLoad {
         let account =
             configuration.accounts.iter().find(|account| account.participant == session.participant);
         let treasury = account.context("its participant has no account")?.id.to_string();
-        let (stop, gateways, mut config) =
-            (Shutdown::default(), Gateways::new(fix_addresses(configuration)), Config::new(comp_id));
+        let (stop, gateways, mut config) = (
+            Shutdown::default(),
+            Gateways::new(fix_addresses(configuration)).allow_unencrypted(),
+            Config::new(comp_id),
+        );
+        config.password.extend(password.into_iter().flat_map(fix::Secret::expose));
         config.timeout = Duration::from_nanos(patience.0);
         let (runtime, stopped) =
             (tokio::runtime::Builder::new_current_thread().enable_all().build()?, stop.clone());

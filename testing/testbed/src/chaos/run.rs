@@ -7,7 +7,7 @@ use super::report::ChaosReport;
 use super::rounds::{self, Rounds, Settings};
 use super::small_disk::SmallDisk;
 use super::target::TestCluster;
-use crate::cluster::checker_inputs;
+use crate::cluster::{checker_inputs, lab_secrets};
 use crate::load::{self, Files, Pace, Plan, Progress, Report, RunLength, fix_addresses};
 use anyhow::{Context, anyhow};
 use cluster::Role;
@@ -39,8 +39,11 @@ pub fn run(
     out: &mut dyn Write,
 ) -> anyhow::Result<ChaosReport> {
     let configuration = cluster.configuration().clone();
-    let mut load = BackgroundLoad::start(load_plan(&configuration, settings, rate, directory))?;
-    let start = |comp_id| BinaryLoad::start(&configuration, comp_id, settings.patience);
+    let passwords = lab_secrets::passwords(&configuration)?;
+    let plan = Plan { passwords: passwords.clone(), ..load_plan(&configuration, settings, rate, directory) };
+    let mut load = BackgroundLoad::start(plan)?;
+    let start =
+        |comp_id| BinaryLoad::start(&configuration, comp_id, passwords.get(comp_id), settings.patience);
     let binary = settings.binary_client.as_deref().map(start).transpose()?;
     let mut done = Vec::new();
     let mut failures = Vec::new();

@@ -3,7 +3,7 @@
 
 use anyhow::Context;
 use launcher::{LocalPlan, Transport};
-use node::Configuration;
+use node::{Configuration, FoundingOrder};
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ fn address(last: u8) -> Ipv4Addr {
     Ipv4Addr::new(a, b, c, last)
 }
 
-fn section<'a>(file: &'a mut Table, name: &str) -> anyhow::Result<&'a mut Table> {
+pub(super) fn section<'a>(file: &'a mut Table, name: &str) -> anyhow::Result<&'a mut Table> {
     let section = file.entry(name).or_insert_with(|| Value::Table(Table::new()));
     section.as_table_mut().with_context(|| format!("{name} is not a section"))
 }
@@ -98,7 +98,7 @@ pub struct LabPlanArgs {
     /// Where cluster.toml is written.
     #[arg(long, value_name = "DIRECTORY")]
     directory: PathBuf,
-    /// Use the cluster of this file instead of a new one. Only its addresses change.
+    /// Use the cluster of this file instead of a new one. Only its addresses and secrets change.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["loggers", "gateways", "sequencers", "supervisors", "engines", "sessions", "transport"])]
     config: Option<PathBuf>,
     /// Loggers.
@@ -124,13 +124,15 @@ pub struct LabPlanArgs {
     transport: Transport,
 }
 
-/// Writes the configuration, and prints the hosts: name, role and address, separated by tabs, a line each.
+/// Writes the configuration and its secrets, founds the cluster, and prints the hosts: name, role and address, separated by tabs, a line each.
 pub fn run(args: &LabPlanArgs) -> anyhow::Result<()> {
     let text = match &args.config {
         Some(path) => {
-            // Errors name this file and its lines, not those of the new text.
-            Configuration::load(path)?;
-            std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?
+            let text =
+                std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+            // Errors name this file and its lines, not those of the new text. A real cluster's key need not be here.
+            Configuration::parse(path, &text.replace("\nkey = \"cluster.key\"", "\n"))?;
+            text
         }
         None => LocalPlan {
             loggers: args.loggers,
@@ -146,8 +148,11 @@ pub fn run(args: &LabPlanArgs) -> anyhow::Result<()> {
     };
     let (text, hosts) = for_lab(&text)?;
     let path = args.directory.join("cluster.toml");
-    std::fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
-    Configuration::load(&path)?;
+    let mut file: Table = text.parse()?;
+    super::lab_secrets::write(&mut file, &args.directory)?;
+    std::fs::write(&path, toml::to_string(&file)?)
+        .with_context(|| format!("cannot write {}", path.display()))?;
+    FoundingOrder::of(&Configuration::load(&path)?).give()?;
     let mut out = launcher::stdout();
     for host in hosts {
         writeln!(out, "{}\t{}\t{}", host.name, host.role, host.address)?;

@@ -1,6 +1,7 @@
 //! What clusters have around them: a lab in which each node is a host, another site, and the checker's inputs once they have stopped.
 
 pub mod lab;
+pub mod lab_secrets;
 pub mod other_site;
 
 use checker::{Inputs, Logger, Sessions};

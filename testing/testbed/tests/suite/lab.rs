@@ -59,7 +59,10 @@ impl Lab {
         let directory = self.directory.path().join(format!("records-{seed}"));
         let records = directory.to_str().unwrap();
         let load = ["exec", "client", "lockstep", "load", "--seconds", "2", "--rate", "400"];
-        self.must(&[&load[..], &["--clients", clients, "--seed", seed, "--records", records]].concat());
+        let logon = ["--passwords", "passwords.toml", "--allow-unencrypted"];
+        self.must(
+            &[&load[..], &logon, &["--clients", clients, "--seed", seed, "--records", records]].concat(),
+        );
         directory
     }
 

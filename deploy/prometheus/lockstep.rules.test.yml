@@ -245,6 +245,8 @@ tests:
       - {series: 'lockstep_takeovers_total{cluster="good", node="engine-1", role="engine"}', values: '0+1x2 2x9'}
       - {series: 'lockstep_sequencer_log_ahead_seconds{cluster="bad", node="sequencer-1", role="sequencer"}', values: '6x12'}
       - {series: 'lockstep_sequencer_log_ahead_seconds{cluster="good", node="sequencer-1", role="sequencer"}', values: '4x12'}
+      - {series: 'lockstep_sequencer_cluster_closed{cluster="bad", node="sequencer-1", role="sequencer"}', values: '1x12'}
+      - {series: 'lockstep_sequencer_cluster_closed{cluster="good", node="sequencer-1", role="sequencer"}', values: '0x12'}
       - {series: 'lockstep_gateway_order_seconds_bucket{cluster="bad", node="gateway-1", role="gateway", until="told", le="0.01"}', values: '0+98x12'}
       - {series: 'lockstep_gateway_order_seconds_bucket{cluster="good", node="gateway-1", role="gateway", until="told", le="0.01"}', values: '0+100x12'}
       - {series: 'lockstep_gateway_order_seconds_bucket{cluster="bad", node="gateway-1", role="gateway", until="told", le="1"}', values: '0+100x12'}
@@ -277,6 +279,7 @@ tests:
           - {labels: '{alertname="LockstepEnginesDiffer", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepFailsOver", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepLogTimeAhead", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepClusterClosed", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepOrdersSlow", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepLimitNearlyReached", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepClocksDisagree", cluster="bad"}', value: 1}

@@ -487,6 +487,14 @@ groups:
           summary: "{{ $labels.cluster }}: no majority of the loggers' hosts agrees on the time"
           description: "Check that a majority of the loggers runs, then correct the clocks of their hosts (`chronyc tracking`)."
           runbook: "docs/reference/runbook.md#a-clock-is-wrong"
+      - alert: LockstepClusterClosed
+        expr: max by (cluster) (lockstep_sequencer_cluster_closed) > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: the cluster is closed, so nothing trades or pays"
+          description: "It was restored, or a loss was accepted. Repeat the decisions since the time in `lockstep status`, then run `lockstep open`."
+          runbook: "docs/reference/runbook.md#the-cluster-is-closed"
       - alert: LockstepLogTimeAhead
         expr: max by (cluster) (lockstep_sequencer_log_ahead_seconds) > 5
         for: 30s

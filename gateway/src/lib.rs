@@ -9,6 +9,7 @@
 //! | `service`, `duplicate_process` | the process: sockets, startup and shutdown |
 //! | `node` | drives the frontend and the link |
 //! | `link`, `commit` | sends commands, receives events, and holds them until they commit |
+//! | `closure` | whether the cluster waits for an operator to open it |
 //! | `log_clock` | converts a request's arrival to the log's time |
 //! | `report_loggers` | chooses the loggers that may supply missed reports |
 //! | `backpressure`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
@@ -36,6 +37,7 @@
 #![forbid(unsafe_code)]
 
 mod backpressure;
+mod closure;
 mod commit;
 mod duplicate_process;
 mod halt;
@@ -49,6 +51,7 @@ mod settings;
 mod stall;
 
 pub use crate::backpressure::BackpressureLimits;
+pub use crate::closure::FencedByClosure;
 pub use crate::link::GatewayPorts;
 pub use crate::node::{ClientOutput, GatewayNode};
 pub use crate::service::open;

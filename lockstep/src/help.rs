@@ -67,7 +67,10 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "approve",
         ],
     ),
-    ("Recover", &["recover", "reset-time", "backup", "restore", "quarantine", "snapshot", "copy-ids"]),
+    (
+        "Recover",
+        &["recover", "reset-time", "backup", "restore", "open", "quarantine", "snapshot", "copy-ids"],
+    ),
     (
         "Inspect",
         &[

@@ -46,6 +46,7 @@ def permissions():
     rows = [[given, kind, effect, f"`{may.lower()}`", "yes" * (reaches == "true")] for given, effect, kind, may, reaches in found]
     rows.append(["`DELETE /approvals/{id}`", "WithdrawProposal", "withdraws a proposal. One operator is enough.", "that of its command", ""])
     rows.append(["`promote`, `drain`, `return`, `remove-host`", "", "changes which nodes work and vote.", "`nodes`", ""])
+    rows.append(["`open`", "", "opens a closed cluster.", "`recovery`", ""])
     rows.append(["`recover --accept-loss`, `quarantine`", "", "gives up frames, or a command.", "`recovery`", ""])
     about = (
         "Every instruction of an [operator](../../guides/security.md#operators). If `operators.two` has `money`, one that reaches money"

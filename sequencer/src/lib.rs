@@ -22,6 +22,8 @@
 //! - The commands of a gateway incarnation are sequenced in the order sent, without gaps or duplicates, even
 //!   across epochs.
 //! - Timestamps never decrease, except at an operator's `ResetTime`.
+//! - While the cluster is [closed](cluster::closure), timestamps do not increase, and no command is sequenced from a
+//!   gateway incarnation that began before the closure.
 //! - A sequencer starts and continues an epoch only while its clock is confirmed by a majority of the
 //!   loggers' hosts and no majority contradicts it.
 //! - A protocol violation closes only the offending gateway incarnation.

@@ -32,8 +32,9 @@ use bus::{Delivery, Publication, Session, Socket, StreamKind, Subscription, Tran
 use candidate::{AdoptedLog, CandidateState};
 use cluster::status::{Detail, Traffic};
 use cluster::{
-    Candidacy, CommittedStream, GatewayInstance, Grant, HistoryMismatch, LeaderHeartbeat, LoggerQuorum,
-    Message, NodeHeartbeat, OperatorCommand, PrepareResponse, Quarantine, Role, StreamState,
+    Candidacy, Closure, ClosureReason, CommittedStream, GatewayInstance, Grant, HistoryMismatch,
+    LeaderHeartbeat, LoggerQuorum, Message, NodeHeartbeat, OperatorCommand, PrepareResponse, Quarantine,
+    Role, StreamState,
 };
 use handover::Handover;
 use node::status::{StatusReport, traffic_of};
@@ -437,14 +438,20 @@ impl<T: Transport> SequencerNode<T> {
         for frame in adopted_log.tail() {
             ports.publication.publish_frame(frame);
         }
+        // Scheduled commands that fell due after the log's last timestamp were missed and must still be
+        // sequenced. A new log has missed none, so start from the current time.
+        let since = if parent == Position::GENESIS { time } else { stream_state.timestamp() };
+        if let Some(reason) = closure_reason(&grant) {
+            stream_state.close(Closure { reason, epoch: grant.epoch, after: parent.seq, since });
+        }
+        if let Some(closure) = stream_state.closure() {
+            tracing::warn!("the cluster is {closure}. {}", cluster::closure::NEXT_STEP);
+        }
         let mut stamper = Stamper::new(settings.node, grant.epoch, parent, stream_state.timestamp());
         stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
         let mut sequencer =
             CommandSequencer::new(settings.schema, stamper, gateways, &stream_state, settings.gap);
-        // Scheduled commands that fell due after the log's last timestamp were missed and must still be
-        // sequenced. A new log has missed none, so start from the current time.
-        let since = if parent == Position::GENESIS { time } else { stream_state.timestamp() };
         let rules =
             if stream_state.has_rules() { stream_state.rules() } else { settings.schema.newest_rules() };
         let log = Takeover { adopted: &adopted, rules, founded: stream_state.founding_commands(), since };
@@ -488,7 +495,7 @@ impl<T: Transport> SequencerNode<T> {
             loggers,
             opening: leader.grant.opening,
             adopted: leader.grant.adopted,
-            reserved: [0; 6],
+            reserved: closure_reason(&leader.grant).map_or([0; 6], ClosureReason::mark),
         };
         self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &start, out))?;
         if !stream_state.has_rules() {
@@ -609,7 +616,7 @@ impl<T: Transport> SequencerNode<T> {
             return Ok(0);
         }
         self.stamp_own(|sequencer, out| match sequencer.drain(now, capacity, out) {
-            Ok(0) if time.since(sequencer.last_time()) >= tick_interval => {
+            Ok(0) if time.since(sequencer.idle_since()) >= tick_interval => {
                 sequencer.stamp_command(now, &Tick {}, out);
                 1
             }
@@ -656,7 +663,7 @@ impl<T: Transport> SequencerNode<T> {
                 continue;
             }
             leader.last_operator_command = command.number;
-            let number = command.number;
+            let (number, was_closed) = (command.number, leader.sequencer.is_closed());
             if !self.is_supported_by_engines(command) {
                 continue;
             }
@@ -673,6 +680,14 @@ impl<T: Transport> SequencerNode<T> {
                     self.following.last()
                 );
                 self.handle_time_reset(now);
+            }
+            if let SequencerState::Leader(leader) = &mut self.state
+                && was_closed
+                && !leader.sequencer.is_closed()
+            {
+                // Release 0.6.0 cannot read the snapshots of a closed cluster, and a rollback needs one that it can.
+                leader.snapshots.request();
+                tracing::warn!("an operator has opened the cluster");
             }
             match stamped.map(|(position, _)| position) {
                 Some(position) => tracing::info!(%position, number, "an operator's command is sequenced"),
@@ -823,6 +838,8 @@ impl<T: Transport> SequencerNode<T> {
                 SequencerState::Leader(leader) => leader.sequencer.last_time().since(self.time(now)),
                 _ => Nanos(0),
             });
+            let closure = self.committed_state.stream_state.closure().filter(|_| self.leads());
+            self.ports.status_publisher.set_closure(closure);
             self.ports.status_publisher.publish(now, report);
             // Only the exchange's log has an audit trail.
             let is_audited = self.leads() && self.settings.schema.name().is_none();
@@ -903,6 +920,11 @@ impl<T: Transport> Duty for SequencerNode<T> {
         self.ports.publication.descriptors(out);
         self.ports.subscription.descriptors(out);
     }
+}
+
+/// The reason for which the granted epoch closes the cluster, if it does.
+fn closure_reason(grant: &Grant) -> Option<ClosureReason> {
+    (grant.adopted == AdoptedHistory::MayLack).then_some(ClosureReason::LossAccepted)
 }
 
 /// Buffers a frame that this sequencer has just produced until it commits, without verifying its checksum or

@@ -25,6 +25,8 @@ pub struct Stamper {
     before: Nanos,
     /// See [`Stamper::set_clock_step`].
     step: ClockOffset,
+    /// While the log's time is [stopped](Stamper::stop_time), the clock's time at the last frame.
+    stopped: Option<Nanos>,
     /// Reusable scratch space for the frame being stamped.
     buffer: Buffer,
 }
@@ -61,6 +63,7 @@ impl Stamper {
             last_time: parent_time,
             before: Nanos(u64::MAX),
             step: ClockOffset(0),
+            stopped: None,
             buffer: Buffer(Vec::with_capacity(MAX_FRAME_LEN)),
         }
     }
@@ -90,10 +93,29 @@ impl Stamper {
         self.before = before;
     }
 
-    /// See [`Stamper::set_time_limit`].
+    /// See [`Stamper::set_time_limit`]. While the log's time is stopped, no scheduled command becomes due.
     #[must_use]
     pub fn time_limit(&self) -> Nanos {
-        self.before
+        if self.stopped.is_some() { Nanos(u64::MAX) } else { self.before }
+    }
+
+    /// Gives all further frames the timestamp of the last one, so that no timer of an engine fires.
+    pub fn stop_time(&mut self) {
+        self.stopped = Some(Nanos(0));
+    }
+
+    /// Lets the log's time run again. Other nodes recognise that by a later timestamp, so the next frame gets one
+    /// even if the log is ahead of the clock.
+    pub fn resume_time(&mut self) {
+        if self.stopped.take().is_some() && self.last_time.0 + 1 < self.before.0 {
+            self.last_time.0 += 1;
+        }
+    }
+
+    /// The time from which the log counts as idle.
+    #[must_use]
+    pub fn idle_since(&self) -> Nanos {
+        self.stopped.unwrap_or(self.last_time)
     }
 
     /// Sets the offset that is added to the process's monotonic clock to produce timestamps.
@@ -108,8 +130,11 @@ impl Stamper {
 
     /// Stamps an already validated frame in place.
     pub fn stamp(&mut self, now: Nanos, bytes: &mut [u8]) -> Position {
-        self.last_time =
-            self.last_time.max(self.step.add_to(now).min(Nanos(self.before.0.saturating_sub(1))));
+        let time = self.step.add_to(now);
+        match &mut self.stopped {
+            Some(stamped_at) => *stamped_at = time,
+            None => self.last_time = self.last_time.max(time.min(Nanos(self.before.0.saturating_sub(1)))),
+        }
         self.last = frame::stamp(bytes, self.last, self.epoch, self.last_time);
         self.last
     }

@@ -153,6 +153,7 @@ impl Frontend for ExchangeFrontend {
 
     fn set_restrictions(&mut self, now: Nanos, restrictions: Restrictions, out: Out<'_>) {
         self.sessions.set_halted(restrictions.is_halted);
+        self.sessions.set_closure(restrictions.closure);
         self.sessions.set_drained(now, restrictions.is_drained, out);
     }
 

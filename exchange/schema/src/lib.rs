@@ -79,6 +79,10 @@ impl Schema for ExchangeSchema {
 /// # Errors
 /// The command cannot be decoded; see [`AdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
+    if encoded.opening().is_some() {
+        // Engines need not understand this attachment.
+        return Ok(Rules(1));
+    }
     let since = match encoded.any_command()? {
         AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
         AnyCommand::Base(Command::MoveShares(_))

@@ -75,6 +75,8 @@ enum Command {
     Restore(backup::RestoreArgs),
     /// Continues after a majority of the logs was lost.
     Recover(recover::RecoverArgs),
+    /// Opens a cluster that is closed after a restore or an accepted loss. Repeat the lost decisions before that.
+    Open(OperatorArgs),
     /// Skips a command at which the engines stop.
     Quarantine(quarantine::QuarantineArgs),
     /// Executes a log again, or compares two builds over it.
@@ -157,6 +159,7 @@ fn run(application: &'static dyn Application, replay: fn(&ReplayArgs) -> anyhow:
         Command::Backup(args) => args.run(schema, &mut stdout()),
         Command::Restore(args) => args.run(application, &mut stdout()),
         Command::Recover(args) => recover::recover(schema, args),
+        Command::Open(args) => args.open(schema),
         Command::Quarantine(args) => quarantine::quarantine(schema, args),
         Command::Replay(args) => replay(args),
         Command::Log(tool) => tool.run(schema),

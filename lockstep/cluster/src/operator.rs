@@ -22,6 +22,12 @@ pub(crate) struct OperatorArgs {
 }
 
 impl OperatorArgs {
+    /// Opens the cluster if it is closed.
+    pub(crate) fn open(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
+        let closure = InstructionClient::open(schema, &self.target)?.show_closure(&mut launcher::stdout())?;
+        closure.map_or(Ok(()), |closure| self.give(schema, &closure.opening(self.identity.act())))
+    }
+
     pub(crate) fn give(&self, schema: &'static dyn Schema, command: &AdminCommand) -> anyhow::Result<()> {
         let text = describe(command, &Configuration::load_for(schema, &self.target.config)?)?;
         self.identity.confirm(&format!("{text}\nSend it?"))?;
@@ -41,8 +47,8 @@ pub(crate) fn activation() -> AdminCommand {
 }
 
 pub(crate) fn describe(command: &AdminCommand, _: &Configuration) -> anyhow::Result<String> {
-    let command = command.any_command()?;
-    Ok(FormatWith(|f| cluster_command(f, &command)).to_string())
+    let (opening, command) = (cluster::text::opening(command.parts().1), command.any_command()?);
+    Ok(format!("{}{opening}", FormatWith(|f| cluster_command(f, &command))))
 }
 
 pub(crate) fn send(
@@ -58,7 +64,8 @@ pub(crate) fn send(
         }
     }
     let executed = client.execute(signed)?;
-    Ok(writeln!(out, "{}", frame_line(client.configuration().schema(), &executed.frame))?)
+    writeln!(out, "{}", frame_line(client.configuration().schema(), &executed.frame))?;
+    client.wait_until_open(command, &mut out)
 }
 
 fn check_version(client: &mut InstructionClient, version: Rules, out: &mut impl Write) -> anyhow::Result<()> {

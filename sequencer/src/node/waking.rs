@@ -52,7 +52,7 @@ impl<T: Transport> SequencerNode<T> {
             SequencerState::Leader(leader) => {
                 let tick = self
                     .clock_step
-                    .subtract_from(leader.sequencer.last_time().saturating_add(self.settings.tick_interval));
+                    .subtract_from(leader.sequencer.idle_since().saturating_add(self.settings.tick_interval));
                 let asks = leader.sequencer.next_deadline();
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
                 // Set no timer for the next scheduled command while it cannot be sequenced, either because

@@ -321,3 +321,46 @@ fn waiting_commands_of_an_incarnation_never_follow_the_opening_of_the_next() {
         );
     }
 }
+
+#[test]
+fn a_closed_cluster_stops_the_time_and_fences_earlier_incarnations_until_its_own_opening() {
+    let (old, new) = (instance(5, 1), instance(5, 2));
+    let mut bench = Bench::new(16);
+    bench.send(100, old, 1, &[nth(old, 1)]).unwrap();
+    let first = Frame::read(&bench.log[0]).unwrap();
+    let (parent, mut state) = (first.position(), StreamState::default());
+    state.apply_frame(&first);
+    let closure = cluster::Closure {
+        reason: cluster::ClosureReason::LossAccepted,
+        epoch: Epoch(2),
+        after: parent.seq,
+        since: Nanos(100),
+    };
+    state.close(closure);
+    let stamper = Stamper::new(NodeId(2), Epoch(2), parent, Nanos(100));
+    bench.core = CommandSequencer::new(
+        &exchange_schema::ExchangeSchema,
+        stamper,
+        [NodeId(5)],
+        &state,
+        GapConfig::default(),
+    );
+    bench.core.set_time_limit(Nanos(500));
+
+    bench.send(600, old, 2, &[nth(old, 2)]).unwrap();
+    bench.send(700, new, 1, &[nth(new, 1), nth(new, 2)]).unwrap();
+    assert_eq!((bench.stamped_of(old), bench.stamped_of(new)), (vec![1], vec![1, 2]));
+    assert_eq!((bench.core.last_time(), bench.core.time_limit()), (Nanos(100), Nanos(u64::MAX)));
+
+    let mut open = |number, epoch| {
+        let command = cluster::Closure { epoch, ..closure }.opening(operators::OperatorAction::default());
+        bench.core.stamp_operator_command(
+            Nanos(800),
+            &cluster::OperatorCommand { number, command },
+            &mut |_| {},
+        );
+        (bench.core.is_closed(), bench.core.last_time())
+    };
+    assert_eq!(open(1, Epoch(1)), (true, Nanos(100)), "the opening of an earlier closure was resent");
+    assert_eq!(open(2, Epoch(2)), (false, Nanos(499)), "the missed step of the calendar comes next");
+}

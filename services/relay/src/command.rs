@@ -97,5 +97,6 @@ fn take_over(data: &std::path::Path, target: Target<'_>, accepted: bool) -> anyh
         println!("{} continues with it: {}", logger.name, site.data_of(logger).display());
     }
     println!("\nStart all nodes of {}. Clients log on with 141=Y.", site.path.display());
+    println!("{}", cluster::closure::NEXT_STEP);
     Ok(())
 }

@@ -142,11 +142,15 @@ impl AdminCommand {
         Attachments::split(&self.body).filter(|_| !is_bare_body).unwrap_or((&self.body, Attachments::NONE))
     }
 
-    /// The operators named in the command's body and in its attached receipt.
+    /// The operators named in the command's body and in its attachments.
     pub fn operators(&self) -> impl Iterator<Item = OperatorName> {
         let in_body = self.any_command().ok().and_then(|command| command.act());
         let in_receipt = self.parts().1.value().map(|Receipt { act, .. }| act);
-        in_body.into_iter().chain(in_receipt).map(|act| act.by)
+        in_body
+            .into_iter()
+            .chain(in_receipt)
+            .chain(self.opening().map(|opening| opening.act))
+            .map(|act| act.by)
     }
 }
 

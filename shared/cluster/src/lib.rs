@@ -14,6 +14,7 @@
 //! | [`acceptor`] | a logger's promises, and where it must truncate its log |
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
 //! | [`fence`] | keeps hosts that missed a restore or a recovery from affecting the others |
+//! | [`closure`] | the state in which a cluster waits for its operator after a restore or a recovery |
 //! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
 //! | [`links`], [`logger_quorum`] | packet loss and datagram size limits between hosts; whether a node hears enough loggers |
 //! | [`instruction`], [`permissions`] | operators' instructions, and who must sign each |
@@ -50,6 +51,7 @@ pub mod acceptor;
 pub mod agreement;
 pub mod candidacy;
 pub mod clocks;
+pub mod closure;
 pub mod commit;
 pub mod committed_stream;
 pub mod control;
@@ -80,6 +82,7 @@ pub mod text;
 pub use acceptor::{Acceptor, Promise};
 pub use candidacy::{Candidacy, CandidateAction, Grant, PrepareResponse, Quorum};
 pub use clocks::{ClockOffset, HostClocks};
+pub use closure::{Closure, ClosureReason};
 pub use commit::{CommitTracker, EpochInfo};
 pub use committed_stream::{CommittedStream, HistoryMismatch};
 pub use control_log::{ChangeReason, ControlLog, ControlRecord, ControlState};

@@ -79,6 +79,7 @@ impl OperatorRequest {
     /// The command is not one that operators can issue.
     pub fn requirement(&self, schema: &dyn Schema) -> Result<Requirement, InstructionRefusal> {
         match self {
+            Self::Command(command) if command.opening().is_some() => Ok(Requirement::of(Recovery)),
             Self::Command(command) => schema.requirement(command),
             Self::Node(_) => Ok(Requirement::of(Nodes)),
             Self::Recover(_) | Self::Quarantine(_) => Ok(Requirement::of(Recovery)),

@@ -50,6 +50,12 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
     /// The command is malformed, so an engine could not decode it.
     fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError>;
 
+    /// Whether a gateway passes on a custom service's request with this body while the cluster is
+    /// [closed](crate::closure).
+    fn accepts_while_closed(&self, _request: &[u8]) -> bool {
+        false
+    }
+
     /// The minimum rules version for an operator command, or `None` if this build does not recognise it as an
     /// operator command.
     fn required_rules(&self, command: &AdminCommand) -> Option<Rules> {

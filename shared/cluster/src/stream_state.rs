@@ -1,13 +1,13 @@
 //! The state that a new leader needs to continue the log: each gateway's last command number, the last
-//! timestamp, the rules version, and how the last epoch started.
+//! timestamp, the rules version, how the last epoch started, and whether the cluster is closed.
 //!
 //! The state is derived from the log alone and is included in snapshots, so sequencers need no storage of
 //! their own. After a failover, it lets the leader deduplicate retransmitted commands and keep timestamps
 //! monotonic.
 
 use crate::electorate::{Electorate, Voter};
-use crate::{EpochInfo, GatewayInstance};
-use std::collections::BTreeMap;
+use crate::{Closure, ClosureReason, EpochInfo, GatewayInstance};
+use std::collections::{BTreeMap, BTreeSet};
 use wire::command::MAX_LOGGERS;
 use wire::shared_frame::REQUEST_KINDS;
 use wire::{
@@ -44,8 +44,8 @@ pub struct StreamUpdate {
 enum Change {
     /// A numbered command of a gateway or of the operators.
     Command(GatewayInstance, u64),
-    /// The first frame of an epoch.
-    Start(Box<EpochInfo>),
+    /// The first frame of an epoch, and the closure that it begins.
+    Start(Box<(EpochInfo, Option<Closure>)>),
     /// The frame that opens the epoch, so that its frames can be committed.
     Open(Seq),
     /// The log's initial `RulesVersion` command. The value is the version of the cluster's own behaviour (its
@@ -88,9 +88,10 @@ impl StreamUpdate {
         } else {
             match kind {
                 Some(CommandKind::EpochStart) => match frame.command() {
-                    Ok(Command::EpochStart(start)) => {
-                        Change::Start(Box::new(EpochInfo::from_start(frame.position(), start)))
-                    }
+                    Ok(Command::EpochStart(start)) => Change::Start(Box::new((
+                        EpochInfo::from_start(frame.position(), start),
+                        Closure::begun_by(frame),
+                    ))),
                     _ => Change::Other,
                 },
                 Some(CommandKind::EpochOpen) => Change::Open(frame.position().seq),
@@ -155,6 +156,9 @@ pub struct StreamState {
     epoch_info: Option<EpochInfo>,
     /// The sequence number and timestamp of each frame that moved time backwards.
     time_resets: Vec<(Seq, Nanos)>,
+    closure: Option<Closure>,
+    /// While the cluster is closed, the gateways whose latest incarnation began before the closure.
+    fenced: BTreeSet<NodeId>,
 }
 
 /// Progress through the founding commands, which write the initial configuration to a new log.
@@ -178,6 +182,7 @@ impl StreamState {
     pub fn apply_frame(&mut self, frame: &Frame<'_>) {
         let header = frame.header();
         if is_usual_request(header)
+            && self.closure.is_none()
             && let Some(progress) = self.gateways.get_mut(&{ header.source })
         {
             *progress = GatewayProgress { incarnation: header.incarnation, last: { header.source_seq }.0 };
@@ -195,6 +200,12 @@ impl StreamState {
             self.time_resets.push((seq, update.timestamp));
         }
         self.timestamp = update.timestamp;
+        if let Some(closure) = self.closure {
+            self.closure = closure.at(update.timestamp);
+            if self.closure.is_none() {
+                self.fenced.clear();
+            }
+        }
         if let Some(at) = update.snapshot {
             self.last_snapshot = at;
         }
@@ -208,6 +219,8 @@ impl StreamState {
             Change::Command(gateway, number) | Change::ResetTime(gateway, number, _) => {
                 let GatewayInstance { gateway, incarnation } = gateway;
                 self.gateways.insert(gateway, GatewayProgress { incarnation, last: number });
+                // The leader sequences nothing of a fenced incarnation, so this is a later one.
+                self.fenced.remove(&gateway);
             }
             Change::Quarantine(position) => {
                 if !self.quarantined.contains(&position) && self.quarantined.len() < usize::from(u8::MAX) {
@@ -228,8 +241,31 @@ impl StreamState {
             (_, _) => Founding::Complete,
         };
         if let Change::Start(started) = update.change {
-            self.epoch_info = Some(*started);
+            let (info, closure) = *started;
+            self.epoch_info = Some(info);
+            closure.into_iter().for_each(|closure| self.close(closure));
         }
+    }
+
+    /// Closes the cluster, and fences the incarnations of all gateways.
+    pub fn close(&mut self, closure: Closure) {
+        (self.closure, self.timestamp) = (Some(closure), closure.since);
+        self.fenced = self.gateways().map(|(gateway, _)| gateway).collect();
+    }
+
+    /// Why and since when the cluster is closed, if it is.
+    #[must_use]
+    pub fn closure(&self) -> Option<Closure> {
+        self.closure
+    }
+
+    /// The incarnation of this gateway that the current closure has fenced, unless a later one has begun.
+    #[must_use]
+    pub fn fenced_incarnation(&self, gateway: NodeId) -> Option<Incarnation> {
+        self.gateways
+            .get(&gateway)
+            .filter(|_| self.fenced.contains(&gateway))
+            .map(|progress| progress.incarnation)
     }
 
     /// All gateways that have ever sent a command, with their progress.
@@ -316,6 +352,8 @@ impl StreamState {
             quarantined,
             epoch_info,
             time_resets,
+            closure,
+            fenced,
         } = self;
         to.extend(timestamp.0.to_le_bytes());
         let positions = u8::try_from(quarantined.len()).expect("`apply` keeps no more");
@@ -329,13 +367,14 @@ impl StreamState {
             Founding::Complete => FOUNDING_COMPLETE,
         };
         to.extend(founding.to_le_bytes());
-        for (position, level) in
-            [(last_snapshot, *level)].into_iter().chain(quarantined.iter().map(|at| (at, 0)))
+        let flags = [*level, closure.map_or(0, |closure| closure.reason as u8), 0, 0];
+        for (position, flags) in
+            [(last_snapshot, flags)].into_iter().chain(quarantined.iter().map(|at| (at, [0; 4])))
         {
             to.extend(position.seq.0.to_le_bytes());
             to.extend(position.chain.0.to_le_bytes());
             to.extend(position.epoch.0.to_le_bytes());
-            to.extend([level, 0, 0, 0]);
+            to.extend(flags);
         }
         if let Some(EpochInfo { epoch, seq, opens_at, electorate }) = epoch_info {
             to.extend(seq.0.to_le_bytes());
@@ -352,9 +391,14 @@ impl StreamState {
             to.extend(seq.0.to_le_bytes());
             to.extend(time.0.to_le_bytes());
         }
+        if let Some(Closure { epoch, after, .. }) = closure {
+            to.extend(after.0.to_le_bytes());
+            to.extend(epoch.0.to_le_bytes());
+            to.extend([0; 4]);
+        }
         for (gateway, progress) in gateways {
             to.extend(gateway.0.to_le_bytes());
-            to.extend([0; 2]);
+            to.extend([fenced.contains(gateway).into(), 0]);
             to.extend(progress.incarnation.0.to_le_bytes());
             to.extend(progress.last.to_le_bytes());
         }
@@ -376,12 +420,14 @@ impl StreamState {
         let (resets, gateways) =
             gateways.split_at_checked(RESET_LEN * u32_at(head, 12) as usize).ok_or(wrong)?;
         let (resets, _) = resets.as_chunks::<RESET_LEN>();
+        let (closure, gateways) =
+            gateways.split_at_checked(CLOSURE_LEN * usize::from(head[45] != 0)).ok_or(wrong)?;
         let (gateways, rest) = gateways.as_chunks::<GATEWAY_LEN>();
         if !rest.is_empty() {
             return Err(StreamStateError::Length(bytes.len()));
         }
         let zeros = positions.iter().flat_map(|position| &position[20..]);
-        let zeros = head[45..48].iter().chain(zeros).all(|byte| *byte == 0);
+        let zeros = head[46..48].iter().chain(zeros).all(|byte| *byte == 0);
         if head[44] > crate::schema::LEVEL || knows > 1 || voters > MAX_LOGGERS * knows || !zeros {
             return Err(StreamStateError::Value);
         }
@@ -402,13 +448,16 @@ impl StreamState {
                 .map(|reset| (Seq(u64_at(reset, 0)), Nanos(u64_at(reset, 8))))
                 .collect(),
             epoch_info: if knows == 1 { Some(read_epoch_info(start)?) } else { None },
+            closure: if closure.is_empty() { None } else { Some(read_closure(head, closure)?) },
+            fenced: BTreeSet::new(),
         };
         for progress in gateways {
             let gateway = NodeId(u16::from_le_bytes([progress[0], progress[1]]));
             let ascending = state.gateways.last_key_value().is_none_or(|(last, _)| *last < gateway);
-            if !ascending || progress[2..4] != [0; 2] {
+            if !ascending || progress[2] > u8::from(state.closure.is_some()) || progress[3] != 0 {
                 return Err(StreamStateError::Value);
             }
+            state.fenced.extend((progress[2] == 1).then_some(gateway));
             let progress =
                 GatewayProgress { incarnation: Incarnation(u32_at(progress, 4)), last: u64_at(progress, 8) };
             state.gateways.insert(gateway, progress);
@@ -418,12 +467,13 @@ impl StreamState {
 }
 
 /// The size in bytes of the serialised state's fixed header. The following constants are the sizes of a
-/// quarantined position, the epoch start, a voter, a time reset and a gateway's progress.
+/// quarantined position, the epoch start, a voter, a time reset, a closure and a gateway's progress.
 const HEADER_LEN: usize = 48;
 const POSITION_LEN: usize = 24;
 const START_LEN: usize = 24;
 const VOTER_LEN: usize = 8;
 const RESET_LEN: usize = 16;
+const CLOSURE_LEN: usize = 16;
 const GATEWAY_LEN: usize = 16;
 /// A new log begins with *founding commands*, which record the initial configuration. A snapshot stores how
 /// many of them have been sequenced, or this sentinel once all of them have.
@@ -442,6 +492,17 @@ fn read_epoch_info(bytes: &[u8]) -> Result<EpochInfo, StreamStateError> {
         return Err(StreamStateError::Value);
     }
     Ok(EpochInfo { epoch: Epoch(u32_at(start, 16)), seq: Seq(u64_at(start, 0)), opens_at, electorate })
+}
+
+fn read_closure(head: &[u8; HEADER_LEN], bytes: &[u8]) -> Result<Closure, StreamStateError> {
+    let (after, epoch) = (Seq(u64_at(bytes, 0)), Epoch(u32_at(bytes, 8)));
+    let reason = ClosureReason::of(head[45]).filter(|_| epoch != Epoch(0) && u32_at(bytes, 12) == 0);
+    Ok(Closure {
+        reason: reason.ok_or(StreamStateError::Value)?,
+        epoch,
+        after,
+        since: Nanos(u64_at(head, 0)),
+    })
 }
 
 fn position_at(bytes: &[u8], at: usize) -> Position {
@@ -647,6 +708,44 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_marked_epoch_closes_the_cluster_until_the_time_advances_also_across_a_snapshot() {
+        let (loggers, logger_count) = voters().to_members();
+        let restore = |reserved| EpochStart {
+            parent_epoch: Epoch(3),
+            sequencer: NodeId(1),
+            logger_count,
+            parent_seq: Seq(1),
+            parent_chain: Chain(0),
+            nonce: 1,
+            cluster: 1,
+            loggers,
+            opening: CommitStart::AtOpen,
+            adopted: AdoptedHistory::MayLack,
+            reserved,
+        };
+        let (mut state, mut at) = (StreamState::default(), Position::GENESIS);
+        let open = GatewayOpen { version: 2, reserved: [0; 4] };
+        apply(&mut state, &mut at, (5, 1, 1), &open);
+        // `apply` derives the timestamp from the position, so a copy of the position keeps the time standing.
+        apply(&mut state, &mut { at }, (1, 0, 0), &restore([0; 6]));
+        assert_eq!(state.closure(), None, "a restore by an earlier release closes nothing");
+        apply(&mut state, &mut { at }, (1, 0, 0), &restore(ClosureReason::Restored.mark()));
+        let closure =
+            Closure { reason: ClosureReason::Restored, epoch: Epoch(3), after: Seq(1), since: Nanos(10) };
+        let mut bytes = Vec::new();
+        state.write(&mut bytes);
+        let mut state = StreamState::read(&bytes).expect("just written");
+        assert_eq!(
+            (state.closure(), state.fenced_incarnation(NodeId(5))),
+            (Some(closure), Some(Incarnation(1)))
+        );
+        apply(&mut state, &mut at, (5, 2, 1), &open);
+        assert_eq!((state.closure(), state.fenced_incarnation(NodeId(5))), (Some(closure), None));
+        apply(&mut state, &mut at, (1, 0, 0), &Tick {});
+        assert_eq!(state.closure(), None);
+    }
+
     fn voters() -> Electorate {
         let voter = |node| Voter { node: NodeId(node), incarnation: Incarnation(u32::from(node) * 7) };
         Electorate::new([2, 5].map(voter))
@@ -673,6 +772,8 @@ mod tests {
                     founding: founding.map_or(Founding::Complete, Founding::Partial),
                     last_snapshot: position((seq, chain, epoch)),
                     time_resets: Default::default(),
+                    closure: None,
+                    fenced: BTreeSet::new(),
                     quarantined: positions.into_iter().map(position).collect(),
                     epoch_info: info.map(|((epoch, seq), opens_at, voters)| EpochInfo {
                         epoch: Epoch(epoch),

@@ -108,6 +108,22 @@ pub fn operator(act: OperatorAction) -> impl Display {
     FormatWith(move |f| write!(f, ", by {:?}: {:?}", act.by, act.why))
 }
 
+/// Formats an operator's decision to open the cluster as a suffix for its command. It is empty if there is none.
+#[must_use]
+pub fn opening(attached: wire::Attachments<'_>) -> impl Display + use<> {
+    let opening = attached.value::<wire::operators::OpenCluster>();
+    FormatWith(move |f| {
+        opening.map_or(Ok(()), |opening| {
+            write!(
+                f,
+                "; open the cluster that epoch {} has closed{}",
+                { opening.closed_in },
+                operator(opening.act)
+            )
+        })
+    })
+}
+
 /// Writes one of the cluster's own commands.
 pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> fmt::Result {
     const OTHER: &str = "a command of another application";
@@ -136,6 +152,9 @@ pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> 
             }
             if body.adopted == wire::command::AdoptedHistory::MayLack {
                 f.write_str("; a loss was accepted: the history may lack committed frames after the parent")?;
+            }
+            if let Some(reason) = crate::ClosureReason::of_epoch(&body) {
+                write!(f, "; the cluster is closed after {reason}")?;
             }
             match body.opening {
                 CommitStart::AtStart => Ok(()),

@@ -129,8 +129,10 @@ impl RestoreArgs {
         Ok(writeln!(
             out,
             "Frame {} marks the loss and begins epoch {}. Run this on the other hosts, or on a majority at least, then start all \
-             nodes. The archive continues in new folders; make the next backup in an empty place.",
-            marked.seq, marked.epoch
+             nodes. The archive continues in new folders; make the next backup in an empty place.\n{}",
+            marked.seq,
+            marked.epoch,
+            node::console_name::apply(cluster::closure::NEXT_STEP.to_owned())
         )?)
     }
 

@@ -395,8 +395,9 @@ pub fn submit(
                 let sequencer = client.monitor.name(grant.sequencer);
                 writeln!(
                     out,
-                    "The loss is accepted: epoch {} of {sequencer} has started{parent}.",
-                    grant.epoch
+                    "The loss is accepted: epoch {} of {sequencer} has started{parent}. {}",
+                    grant.epoch,
+                    node::console_name::apply(cluster::closure::NEXT_STEP.to_owned())
                 )?;
                 return Ok(());
             }

@@ -234,6 +234,10 @@ impl LocalRun {
                 writeln!(stdout(), "{} takes {clients} over TLS at {tls}", node.name)?;
             }
         }
+        if let Some(closure) = self.cluster.board().closure() {
+            let next = node::console_name::apply(cluster::closure::NEXT_STEP.to_owned());
+            writeln!(stdout(), "The cluster is {closure}. {next}")?;
+        }
         Ok(())
     }
 

@@ -42,7 +42,7 @@ pub trait Frontend: Send + 'static {
     /// Handles a cluster control message, such as a heartbeat.
     fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &Message) {}
 
-    /// Sets whether the gateway is halted or draining. Called in each duty cycle, before events are
+    /// Sets whether the gateway is halted, closed or draining. Called in each duty cycle, before events are
     /// delivered.
     fn set_restrictions(&mut self, now: Nanos, restrictions: Restrictions, out: Out<'_>);
 
@@ -97,6 +97,8 @@ pub struct Restrictions {
     pub is_halted: bool,
     /// An operator is draining this gateway, so its clients should move to other gateways.
     pub is_drained: bool,
+    /// The cluster waits for an operator to open it, so nothing that could trade or pay may be admitted.
+    pub closure: Option<cluster::Closure>,
 }
 
 /// The state of a frontend.

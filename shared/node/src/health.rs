@@ -70,6 +70,8 @@ pub struct Health {
     clock_step: AtomicI64,
     /// See [`Health::log_ahead`].
     log_ahead: AtomicU64,
+    /// Whether the node reports that the cluster waits for an operator to open it.
+    pub(crate) is_cluster_closed: AtomicBool,
     /// The names of the node's archiving tasks, such as "retention", whose last attempt to write an archive
     /// failed.
     failing_archives: Mutex<BTreeSet<&'static str>>,
@@ -185,6 +187,7 @@ impl Health {
             clock_offset: AtomicI64::new(UNKNOWN_OFFSET),
             clock_step: AtomicI64::new(UNKNOWN_OFFSET),
             log_ahead: AtomicU64::new(0),
+            is_cluster_closed: AtomicBool::new(false),
             failing_archives: Mutex::new(BTreeSet::new()),
             failing_reloads: Mutex::new(BTreeSet::new()),
             links: Mutex::new((None, Vec::new())),

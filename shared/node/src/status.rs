@@ -9,6 +9,7 @@ use crate::disk::DiskUsage;
 use crate::health::{self, Health};
 use crate::{Configuration, MulticastSender, NodeEntry};
 use bus::{BusError, DatagramSocket, Socket, SubscriptionStats};
+use cluster::Closure;
 use cluster::control::{self, ControlError};
 use cluster::links::Link;
 use cluster::status::{Detail, Status, Traffic};
@@ -56,6 +57,7 @@ pub struct StatusPublisher<S = DatagramSocket> {
     tables: Vec<LimitUsage>,
     voters: Option<Voters>,
     instance: Option<u64>,
+    closure: Option<Closure>,
     disk_usage: Option<Arc<DiskUsage>>,
     last_supplement: Option<Supplement>,
     /// When the next supplement is due even if nothing has changed.
@@ -123,6 +125,7 @@ impl<S: Socket> StatusPublisher<S> {
             tables: Vec::new(),
             voters: None,
             instance: None,
+            closure: None,
             disk_usage: None,
             last_supplement: None,
             supplement_due: Nanos(0),
@@ -198,6 +201,7 @@ impl<S: Socket> StatusPublisher<S> {
                     log_ahead_s,
                     voters: self.voters.clone(),
                     instance: self.instance,
+                    closure: self.closure,
                     udp,
                     tcp,
                     ..supplement
@@ -222,6 +226,14 @@ impl<S: Socket> StatusPublisher<S> {
     /// Sets [`Supplement::instance`].
     pub fn set_instance(&mut self, instance: u64) {
         self.instance = Some(instance);
+    }
+
+    /// Sets [`Supplement::closure`] and its metric.
+    pub fn set_closure(&mut self, closure: Option<Closure>) {
+        self.closure = closure;
+        if let Some(health) = self.health {
+            health.is_cluster_closed.store(closure.is_some(), std::sync::atomic::Ordering::Relaxed);
+        }
     }
 
     /// Sets the rules version under which this engine executes commands, for the next status report. `cluster_rules` is
@@ -508,6 +520,9 @@ pub struct Supplement {
     /// do not report it identify a cluster by name alone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instance: Option<u64>,
+    /// Leading sequencer and gateways only: the closure in the committed log, while the cluster is closed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub closure: Option<Closure>,
     /// Probing nodes only: the hosts whose UDP probes arrive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub udp: Option<Vec<Link>>,

@@ -11,7 +11,7 @@
 //!
 //! - The source is never modified, and no old file is deleted.
 //! - The restored log ends with a marker frame which records that committed frames may have been lost. Its
-//!   epoch is higher than all earlier ones.
+//!   epoch is higher than all earlier ones, and it [closes](cluster::closure) the cluster.
 
 #![forbid(unsafe_code)]
 

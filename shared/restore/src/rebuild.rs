@@ -5,8 +5,8 @@ use super::source::{self, Source};
 use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
 use backup::{EVENTS, LOG, SNAPSHOTS};
-use cluster::Electorate;
 use cluster::fence::fencing_epoch;
+use cluster::{ClosureReason, Electorate};
 use engine_state::Replayer;
 use journal::{Journal, Options, Stream};
 use node::Configuration;
@@ -141,7 +141,7 @@ impl Builder<'_> {
     }
 
     /// Appends the restore's marker: an `EpochStart` with no voting loggers, which records that committed
-    /// frames may be missing. Its fields are deterministic, so two hosts that choose the same epoch write the
+    /// frames may be missing, and closes the cluster. Its fields are deterministic, so two hosts that choose the same epoch write the
     /// same frame.
     fn mark(&self, log: &mut Journal, now: Nanos) -> anyhow::Result<()> {
         let (parent, time) = (self.source.log.last, self.source.log.time);
@@ -158,7 +158,7 @@ impl Builder<'_> {
             loggers,
             opening: CommitStart::AtOpen,
             adopted: AdoptedHistory::MayLack,
-            reserved: [0; 6],
+            reserved: ClosureReason::Restored.mark(),
         };
         let mut frame = Vec::new();
         Stamper::new(sequencer, fencing_epoch(parent.epoch, now), parent, time).stamp_command(

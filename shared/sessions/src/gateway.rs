@@ -78,6 +78,8 @@ pub struct ServiceFrontend {
     /// probe (a no-op command used as a read barrier) is outstanding.
     has_news: bool,
     restrictions: Restrictions,
+    /// Says which requests a closed cluster accepts. Without it, none is.
+    schema: Option<&'static dyn cluster::Schema>,
     is_open: bool,
     is_stopping: bool,
     last_event: Outbound,
@@ -108,7 +110,10 @@ impl ServiceFrontend {
     /// Creates a frontend for the gateway `node` that serves anonymous clients.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry) -> Self {
-        Self::new(node.id, configuration.rings.commands as u64)
+        Self {
+            schema: Some(configuration.schema()),
+            ..Self::new(node.id, configuration.rings.commands as u64)
+        }
     }
 
     /// Creates a frontend that allows at most `limit` commands in flight.
@@ -128,6 +133,7 @@ impl ServiceFrontend {
             answered: 0,
             last_probe: 0,
             restrictions: Restrictions::default(),
+            schema: None,
             has_news: false,
             is_open: false,
             is_stopping: false,
@@ -204,6 +210,7 @@ impl ServiceFrontend {
 
     fn handle_messages(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) -> Result<(), Malformed> {
         let Some(connection) = self.connections.get_mut(&id) else { return Ok(()) };
+        let mut closed_for = None;
         while let Some((head, payload)) = connection.reader.poll_up_to(MAX_BODY_BYTES)? {
             connection.heard_at = now;
             // The gateway cannot tell which of a service's requests reduce risk, so all count as orders.
@@ -218,6 +225,12 @@ impl ServiceFrontend {
                 return Err(Malformed::UnexpectedLogon);
             } else if !head.is_command() {
                 return Err(Malformed::OtherProtocol);
+            } else if let Some(closure) = self.restrictions.closure
+                && head.kind == Kind::Request
+                && !self.schema.is_some_and(|schema| schema.accepts_while_closed(payload))
+            {
+                closed_for = Some(closure.reason);
+                head.answer(Kind::Busy)
             } else if overload.is_some() || self.restrictions.is_halted {
                 self.shed.add(overload.filter(|_| !self.restrictions.is_halted));
                 head.answer(Kind::Busy)
@@ -238,6 +251,10 @@ impl ServiceFrontend {
             };
             answer.write(&[], &mut connection.unsent);
             self.ready.insert(id);
+        }
+        // `Busy` tells the client that a request was not executed, and only an `Error` can tell it why.
+        if let Some(reason) = closed_for {
+            self.disconnect(id, Some(reason.rejection()), out);
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use wire::{CommandKind, Event, Frame, FrameError, Rules};
 pub fn schema_of<S: Service>() -> &'static dyn Schema {
     const {
         assert!(S::VERSION > 0, "versions begin at 1");
-        &ServiceSchema { name: S::NAME, version: S::VERSION }
+        &ServiceSchema { name: S::NAME, version: S::VERSION, accepts_while_closed: S::accepts_while_closed }
     }
 }
 
@@ -19,6 +19,7 @@ pub fn schema_of<S: Service>() -> &'static dyn Schema {
 struct ServiceSchema {
     name: &'static str,
     version: u8,
+    accepts_while_closed: fn(&[u8]) -> bool,
 }
 
 impl Schema for ServiceSchema {
@@ -37,9 +38,16 @@ impl Schema for ServiceSchema {
         }
     }
 
+    fn accepts_while_closed(&self, request: &[u8]) -> bool {
+        (self.accepts_while_closed)(request)
+    }
+
     fn describe_command(&self, to: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
         match frame.any_command() {
-            Ok(command) => cluster::text::cluster_command(to, &command),
+            Ok(command) => {
+                cluster::text::cluster_command(to, &command)?;
+                write!(to, "{}", cluster::text::opening(frame.attachments()))
+            }
             Err(_) => describe(to, protocol::read_command(frame), protocol::caller_in(frame.parts().1)),
         }
     }

@@ -29,6 +29,14 @@ pub trait Service: Default + Send + 'static {
     /// Called when a [scheduled](Context::schedule) timer is due.
     fn timer(&mut self, _context: &mut Context, _id: u64) {}
 
+    /// Whether a request may be executed while the cluster is closed: after a restore or an accepted loss, until an
+    /// operator opens it. Return true for reads, and for requests that only take something back. The default rejects
+    /// every request. No timer fires meanwhile, and [`Context::now`] stands still.
+    #[must_use]
+    fn accepts_while_closed(_body: &[u8]) -> bool {
+        false
+    }
+
     /// Writes the whole state. Equal states must give equal bytes. This runs in a forked child, so it must
     /// use no lock and no thread.
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()>;

@@ -216,6 +216,22 @@ impl StatusBoard {
         self.nodes.values().map(|known| &known.status).filter(leads).max_by_key(|status| status.epoch)
     }
 
+    /// Why and since when the cluster is closed, if the leading sequencer reports that it is.
+    #[must_use]
+    pub fn closure(&self) -> Option<cluster::Closure> {
+        self.supplement(self.leader()?.node)?.closure
+    }
+
+    /// Whether any running node still treats the cluster as closed by this epoch.
+    #[must_use]
+    pub fn is_closed_anywhere(&self, closed_in: wire::Epoch) -> bool {
+        let running =
+            self.nodes.iter().filter(|(_, known)| self.polled_at.since(known.heard_at) <= SILENCE_TIMEOUT);
+        running
+            .filter_map(|(node, _)| self.supplement(*node)?.closure)
+            .any(|closure| closure.epoch == closed_in)
+    }
+
     /// The voters, as the leading supervisor reports them.
     #[must_use]
     pub fn voters(&self) -> Option<&Voters> {

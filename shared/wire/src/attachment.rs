@@ -231,6 +231,8 @@ pub enum AttachmentKind {
     PositionShrank = 0xCE,
     /// The [`ContractHolding`](crate::contracts::ContractHolding)s of an account.
     ContractHoldings = 0xCF,
+    /// [`OpenCluster`](crate::operators::OpenCluster).
+    OpenCluster = 0xD0,
 }
 
 /// An attachment with a fixed layout.

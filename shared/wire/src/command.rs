@@ -151,7 +151,7 @@ bodies! {
         opening: CommitStart,
         /// Whether the inherited log is known to contain every acknowledged frame.
         adopted: AdoptedHistory,
-        /// Reserved; written as zero.
+        /// If this frame closes the cluster, the first byte holds the reason. The others are zero.
         reserved: [u8; 6],
     }
     /// Advances the exchange's time while there are no other commands.

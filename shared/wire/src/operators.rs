@@ -4,7 +4,7 @@ use crate::attachment::{Attachment, HEAD_LEN, TRAILER_LEN};
 use crate::bodies::choice;
 #[cfg(feature = "exchange")]
 pub use crate::exchange::administration::*;
-use crate::{AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, OperatorName, ReasonText};
+use crate::{AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Epoch, OperatorName, ReasonText};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The operator who gave a command, and the reason.
@@ -49,6 +49,22 @@ pub struct Approval {
 
 impl Attachment for Approval {
     const KIND: AttachmentKind = AttachmentKind::Approval;
+}
+
+/// An operator's decision to open a closed cluster. It is attached to a `Tick`, because all that an engine sees of
+/// the opening is that the log's time advances again. Every rules version and every release executes a `Tick`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct OpenCluster {
+    /// The epoch that closed the cluster. Supervisors resend the operators' commands that the log has lost, and an
+    /// earlier decision to open must not end a later closure.
+    pub closed_in: Epoch,
+    /// The operator who issued the command, and the reason they gave.
+    pub act: OperatorAction,
+}
+
+impl Attachment for OpenCluster {
+    const KIND: AttachmentKind = AttachmentKind::OpenCluster;
 }
 
 /// A copy of an operator's command, attached to the last event that the command produces. It tells programs

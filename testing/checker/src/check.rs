@@ -129,12 +129,20 @@ pub fn check(inputs: &Inputs, progress: &mut dyn FnMut(Progress<'_>)) -> Result<
     let mut events = MergedJournals::open(&inputs.loggers, &mut verdict)?;
     let mut counting = |_: Progress<'_>| {};
     if let Some(chosen) = verdict.history {
+        let mut closed_since = None;
         let visit = &mut |frame: &Frame<'_>, verdict: &mut Verdict| {
             let here = frame.position();
+            // The log's time stands still from a loss until the opening, so only the opening bounds the loss in time.
+            let stamped = frame.header().timestamp;
+            if let Some(since) = closed_since.take_if(|since| stamped > *since) {
+                let closed = verdict.losses.iter_mut().filter(|loss| loss.stamped == since);
+                closed.for_each(|loss| loss.stamped = stamped);
+            }
             if let Ok(Command::EpochStart(start)) = frame.command()
                 && start.adopted == AdoptedHistory::MayLack
             {
-                let stamped = frame.header().timestamp;
+                // Releases up to 0.6.0 leave this byte zero, and do not close the cluster.
+                closed_since = (start.reserved[0] != 0).then_some(stamped);
                 let (frames, events) = (start.parent_seq, expected.last());
                 verdict.losses.push(Loss { epoch: here.epoch, stamped, frames, events });
             }

@@ -130,7 +130,8 @@ pub struct JournalSummary {
 pub struct Loss {
     /// The epoch whose `EpochStart` records it.
     pub epoch: Epoch,
-    /// The time stamp of that frame. Only what clients received before may be lost.
+    /// The time stamp of the frame that has opened the cluster again, or else of the `EpochStart`. Only what
+    /// clients received before may be lost.
     pub stamped: Nanos,
     /// The parent's sequence number. Frames up to it must not be missing.
     pub frames: Seq,

@@ -4,6 +4,7 @@
 
 use crate::disk::{Disk, StoredLog};
 use crate::workload::Workload;
+use cluster::Closure;
 use commit::CommitChecker;
 use engine::app::{Machine, Replica};
 use node::Configuration;
@@ -11,9 +12,11 @@ use node::configuration::Durability;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
+use wire::command::AdoptedHistory;
 use wire::event::{self};
 use wire::extra::AuditNote;
 use wire::operators::ClusterRequest;
+use wire::operators::OpenCluster;
 use wire::{Ack, Digest, Event, Frame, Incarnation, NodeId, OPERATORS, Outbound, Position, ReasonText, Seq};
 
 mod commit;
@@ -60,6 +63,10 @@ pub struct HistoryChecker<W: Workload> {
     /// The last command of each gateway, in its present incarnation.
     gateway_progress: BTreeMap<NodeId, (Incarnation, u64)>,
     audit_notes: Vec<AuditNote>,
+    /// The closure at the end of the history.
+    pub(crate) closure: Option<Closure>,
+    /// Whether an operator has decided to end that closure.
+    may_open: bool,
     commits: CommitChecker,
     /// The last claim of each node.
     claims: Vec<Position>,
@@ -89,6 +96,8 @@ impl<W: Workload> HistoryChecker<W> {
             events: Vec::new(),
             gateway_progress: BTreeMap::new(),
             audit_notes: Vec::new(),
+            closure: None,
+            may_open: false,
             commits: CommitChecker::default(),
             claims: vec![Position::GENESIS; nodes],
             compared: vec![0; nodes],
@@ -269,14 +278,21 @@ impl<W: Workload> HistoryChecker<W> {
     fn execute(&mut self, command: &Frame<'_>) -> Verdict {
         self.check_fifo(command)?;
         self.check_audit_note(command)?;
+        self.check_closure(command)?;
         W::execute(&mut self.reference, command)
             .map_err(|error| broken("execution", format_args!("{error}")))?;
-        let Self { reference, events, record, .. } = self;
+        let Self { reference, events, record, closure, .. } = self;
         for bytes in reference.events_mut() {
             event::set_publisher(bytes, event::PublishingEngine::default());
             let event = Event::read(bytes).map_err(|error| broken("event", format_args!("{error}")))?;
             let header = event.header();
             W::record_event(record, &event)?;
+            if closure.is_some() && { command.header().source } != OPERATORS && W::trades_or_pays(&event) {
+                return Err(broken(
+                    "closed",
+                    format_args!("{} trades or pays in a closed cluster", command.position()),
+                ));
+            }
             if { header.outbound }.0 != events.len() as u64 + 1 {
                 return Err(broken(
                     "outbound",
@@ -303,6 +319,35 @@ impl<W: Workload> HistoryChecker<W> {
         let orders = frames.filter(|frame| { frame.header().source } == OPERATORS);
         let orders = orders.filter(|frame| frame.header().kind != wire::ExtraCommandKind::AuditNote as u8);
         orders.filter_map(|frame| Some(frame.any_command().ok()?.act()?.why)).collect()
+    }
+
+    /// An accepted loss closes the cluster, nothing else does, and only an operator ends the closure.
+    fn check_closure(&mut self, frame: &Frame<'_>) -> Verdict {
+        let here = frame.position();
+        let is_loss = matches!(frame.command(), Ok(wire::Command::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
+        if is_loss != Closure::begun_by(frame).is_some() {
+            return Err(broken(
+                "closed",
+                format_args!("{here} accepts a loss or closes the cluster, but not both"),
+            ));
+        }
+        if self.closure.is_some() && frame.header().kind == wire::CommandKind::EpochStart as u8 {
+            crate::trace::count("epoch begun in a closed cluster");
+        }
+        let opening = frame.attachments().value::<OpenCluster>().map(|opening| opening.closed_in);
+        self.may_open = !is_loss
+            && (self.may_open || opening.is_some() && opening == self.closure.map(|closure| closure.epoch));
+        let after = Closure::after_frame(self.closure, frame);
+        if std::mem::replace(&mut self.closure, after).is_some() && after.is_none() {
+            crate::trace::count("cluster opened");
+            if !self.may_open {
+                return Err(broken(
+                    "closed",
+                    format_args!("the time advances at {here}, before the opening"),
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Every supervisor submits the note of an instruction, but the log must hold it only once.

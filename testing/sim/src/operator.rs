@@ -1,4 +1,4 @@
-//! The operator. It accepts a loss where votes are gone for good, and quarantines a command that makes
+//! The operator. It accepts a loss where votes are gone for good, opens the cluster afterwards, and quarantines a command that makes
 //! engines panic. Where the plan asks for it, it gives further instructions, each until it is accepted:
 //! deposits, and nodes to promote, drain, remove and return.
 //!
@@ -20,6 +20,10 @@ use wire::{Nanos, OPERATORS, OperatorName, Position, ReasonText};
 const INTERVAL: Nanos = Nanos::from_millis(40);
 /// The operator acts when so many looks in a row have shown the same.
 const CONFIRMATIONS: u32 = 3;
+/// A closed cluster is opened after this many looks, so that clients and faults meet it closed.
+const LOOKS_WHILE_CLOSED: u64 = 8;
+/// The ids of the instructions that open the cluster begin here, above those of all others.
+const FIRST_OPENING: u64 = 1 << 32;
 /// Every third instruction is about a node; the others are deposits.
 const NODE_OPERATION_EVERY: u64 = 3;
 
@@ -34,6 +38,8 @@ pub(crate) struct Operator {
     /// The command before which an engine has stopped.
     stopped_at: Option<Position>,
     stop_seen: u32,
+    /// How many looks have shown a closed cluster.
+    closed_seen: u64,
     /// The present instruction, from 1 on. All before it are accepted.
     instruction: u64,
     /// How many messages with instructions were sent.
@@ -44,6 +50,7 @@ impl<W: Workload> Simulation<W> {
     pub(crate) fn run_operator(&mut self) {
         self.schedule(self.now.saturating_add(INTERVAL), SimEvent::Operator);
         self.quarantine_poison();
+        self.open_cluster();
         self.give_next_instruction();
         W::operate(self);
         // Loggers that are only away may come back with what they hold. To go on without them would make two
@@ -66,6 +73,18 @@ impl<W: Workload> Simulation<W> {
             self.send_instruction(at, 0, OperatorRequest::Recover(short.accept_loss()));
         }
         self.operator.loss = Some(short);
+    }
+
+    /// Opens a cluster that has been closed for a while. Each attempt comes from another host.
+    fn open_cluster(&mut self) {
+        let Some(closure) = self.checker.closure else { return };
+        self.operator.closed_seen += 1;
+        let seen = self.operator.closed_seen;
+        if seen >= LOOKS_WHILE_CLOSED {
+            let id = FIRST_OPENING + seen / LOOKS_WHILE_CLOSED;
+            let opening = closure.opening(OperatorAction { by: operator(), why: reason(id) });
+            self.send_instruction(seen as usize % self.hosts.len(), id, OperatorRequest::Command(opening));
+        }
     }
 
     /// Quarantines the command before which an engine has stopped.
@@ -126,6 +145,9 @@ impl<W: Workload> Simulation<W> {
 
     /// What the history lacks of the operator's instructions. It must hold each command once.
     pub(crate) fn missing_instruction(&self) -> Option<String> {
+        if let Some(closure) = self.checker.closure {
+            return Some(format!("the cluster is still {closure}"));
+        }
         let Operator { instruction, .. } = self.operator;
         let all = self.plan.instructions;
         if instruction < all || all > 0 && self.control.operators().accepted(all).is_none() {

@@ -633,6 +633,8 @@ impl<W: Workload> Simulation<W> {
                 Some("engine panicked")
             } else if self.may_hold_lost_frames(at) && format!("{error:#}").contains("another history") {
                 Some("abandoned process ended")
+            } else if error.is::<gateway::FencedByClosure>() {
+                Some("gateway ended at a closure")
             } else if error.to_string().contains("of this log is damaged") {
                 Some("logger ended at its damage")
             } else {

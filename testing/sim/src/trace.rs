@@ -116,6 +116,7 @@ pub const OF_RECOVERIES: &[(&str, &str)] = &[
     ("supervisor abandoned", ""),
     ("logger wiped", ""),
     ("operator accepted a loss", ""),
+    ("cluster opened", ""),
     ("abandoned host booted", ""),
     ("abandoned host reconnected", ""),
     ("abandoned process ended", ""),
@@ -157,6 +158,8 @@ pub const OF_OVERLOADS: &[(&str, &str)] =
 
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
+    ("gateway ended at a closure", ""),
+    ("epoch begun in a closed cluster", ""),
     ("voter removed", ""),
     ("records set aside after an accepted loss", ""),
     ("committed frames set aside, and reported", ""),

@@ -67,6 +67,11 @@ pub trait Workload: Sized {
     /// Takes the next committed event.
     fn record_event(record: &mut Self::Record, event: &Event<'_>) -> Verdict;
 
+    /// Whether the event reports something that a closed cluster must not do.
+    fn trades_or_pays(_event: &Event<'_>) -> bool {
+        false
+    }
+
     /// Checks the longest log after a run. Its violation replaces that of the run, whose cause it may be.
     fn check_log(&self, _frames: &[Rc<[u8]>]) -> Verdict {
         Ok(())

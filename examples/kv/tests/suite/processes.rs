@@ -105,6 +105,10 @@ fn operators_drain_back_up_restore_and_read_the_log() {
     assert_eq!(cluster.run("follow --from 1 --count 1"), "1 set colour grün\n");
 
     assert_eq!(subscription.next_within(PATIENCE), Some(Err(Error::HistoryLost(2))));
+    let refused = cluster.client(0).request("set colour black").unwrap_err().to_string();
+    assert!(refused.contains("not executed: the cluster is closed after a restore"), "{refused}");
+    assert!(cluster.run("status --until settled").contains("`kv open`"));
+    assert!(cluster.run(&format!("open {OPERATOR}")).contains("The cluster is open."));
     assert_eq!(request(&cluster, "set colour blue"), "ok\n");
     let next = |cursor| cluster.client(1).resume(cursor).next_within(PATIENCE).unwrap();
     assert_eq!(next(lost), Err(Error::HistoryLost(2)));

@@ -111,6 +111,9 @@ fn describe_base(command: Command<'_>, say: &Phrases<'_>) -> Option<String> {
         Command::MoveAccount(body) => {
             format!("move {} to another cluster through {}", say.account(body.account), say.named(body.via))
         }
+        Command::Tick(_) if say.attached.value::<wire::operators::OpenCluster>().is_some() => {
+            "open the cluster: trading, payments and timers resume".to_owned()
+        }
         Command::EpochStart(_)
         | Command::Tick(_)
         | Command::EpochOpen(_)

@@ -44,6 +44,8 @@ pub(super) struct ExchangeView {
     pub(super) is_open: bool,
     /// Whether the engines have diverged. New orders and replaces are rejected meanwhile.
     pub(super) is_halted: bool,
+    /// Set while the cluster waits for an operator to open it.
+    pub(super) closure: Option<cluster::Closure>,
 }
 
 impl ExchangeView {

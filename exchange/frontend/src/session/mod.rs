@@ -9,6 +9,7 @@
 //! | `client`, `core` | one session, and its protocol-independent state |
 //! | `fix`, `binary` | protocol-specific state and inbound messages |
 //! | `requests` | forwards or rejects requests |
+//! | `closed` | which requests a closed cluster accepts |
 //! | `events` | turns committed events into reports |
 //! | `logons`, `logouts` | starts and ends sessions |
 //! | `directory`, `work` | session lookup; work queues and timers |
@@ -23,6 +24,7 @@
 
 mod binary;
 mod client;
+mod closed;
 mod core;
 mod created;
 mod customers;

@@ -1,12 +1,12 @@
 //! Work queues and timers, so that a duty cycle visits only the sessions that have something to do.
 
+use super::slices::SliceRequest;
 use crate::exchange::used_ids::RequestIds;
 use crate::session::held::HeldSessions;
 use archive::ReportRange;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use wire::command::CancelOrder;
-use wire::extra::NextSlice;
 use wire::{AttachmentBuffer, Nanos, Outbound};
 
 /// Records whether a session is already in the output queue and the timer heap, so that not every message
@@ -41,7 +41,7 @@ pub(super) struct WorkQueues {
     /// Ranges of missed events to fetch, each with the number of the latest event when the gap was found.
     pub(super) missing_events: Vec<(ReportRange, Outbound)>,
     /// When to ask for the next slice of a large mass cancel.
-    pub(super) next_slice: Option<(Nanos, NextSlice)>,
+    pub(super) next_slice: Option<SliceRequest>,
 }
 
 impl WorkQueues {
@@ -86,7 +86,10 @@ impl WorkQueues {
 
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         let timer = self.timers.peek().map(|Reverse((due, _))| *due);
-        [timer, self.held.next_deadline(), self.next_slice.map(|(due, _)| due)].into_iter().flatten().min()
+        [timer, self.held.next_deadline(), self.next_slice.map(|request| request.due)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Whether no work is pending, apart from timers and held requests.

@@ -84,6 +84,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::CompactEvents).is_some() {
         f.write_str("; compact events")?;
     }
+    write!(f, "{}", cluster::text::opening(attached))?;
     strings(f, attached)?;
     super::keys::attachments(f, attached)?;
     super::markets::attachments(f, attached)?;

@@ -148,7 +148,9 @@ impl<'a, S: Service> Clients<'a, S> {
         if !matches!(outcome, Err(Error::TooLarge(_))) {
             caller.numbered += 1;
             let committed = record.outcomes.get(&(caller.token, caller.numbered));
-            if committed != Some(&outcome) {
+            // A closed cluster rejects a request before it reaches the log.
+            let is_rejected = self.is_after_loss && matches!(outcome, Err(Error::Refused(_)));
+            if committed != (!is_rejected).then_some(&outcome) {
                 return Err(broken(
                     "reply",
                     format_args!(

@@ -2,7 +2,7 @@
 
 use super::listed::Listed;
 use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
-use cluster::{AdminCommand, SignedInstruction};
+use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
 use node::{Configuration, Supplement};
 use std::io::Write;
 use wire::contracts::{ContractEvent, ContractState};
@@ -42,6 +42,10 @@ impl ExchangeClient for InstructionClient {
 
     fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
         use wire::ExtraCommandKind::{CreateKey, RevokeKey, TrustSession};
+        if command.opening().is_some() {
+            // It names its operator, and has no event of its own that could return a receipt.
+            return Ok(command);
+        }
         // Commands about API keys always get a receipt. Their bodies name the operator, but the events that
         // they produce do not.
         let is_about_keys = [CreateKey as u8, RevokeKey as u8, TrustSession as u8].contains(&command.kind);
@@ -133,6 +137,9 @@ impl ExchangeClient for InstructionClient {
         // A contract's symbol is known only from the log, and a script may use it in its next command.
         if is_about_contract(Frame::read(&executed.frame)?.header().kind) {
             self.wait_until_synced(&executed)?;
+        }
+        if let OperatorRequest::Command(command) = signed.instruction()?.request {
+            self.wait_until_open(&command, out)?;
         }
         Ok(())
     }

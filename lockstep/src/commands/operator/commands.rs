@@ -7,6 +7,7 @@ use super::contract::ContractCommand;
 use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
 use super::market::{FeeTierArgs, MarketArgs};
+use super::open::OpenArgs;
 use super::void_hold::VoidHoldArgs;
 use super::{ClusterArgs, Identity, InstructionClient, checks, describe, parts, send_parts};
 use anyhow::{Context, bail, ensure};
@@ -107,6 +108,9 @@ pub(crate) enum ExchangeCommand {
     /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks
     /// first.
     ResetTime(WithIdentity<NoArgs>),
+    /// Opens a cluster that is closed after a restore, a takeover or an accepted loss, and offers to cancel all
+    /// resting orders first. Repeat the lost decisions before that.
+    Open(WithIdentity<OpenArgs>),
 }
 
 impl ExchangeCommand {
@@ -144,6 +148,7 @@ impl ExchangeCommand {
             Self::ResetSession(args) => args.run(),
             Self::EndDay(args) => args.run(),
             Self::Rules(args) => args.run(),
+            Self::Open(args) => args.submit(OpenArgs::commands),
             Self::ResetTime(args) => args.submit(|_, _, identity| {
                 Ok(vec![AdminCommand::of_extra(&wire::extra::ResetTime { act: identity.act() })])
             }),
@@ -190,6 +195,9 @@ impl<T: clap::Args> WithIdentity<T> {
                 Err(error)
             }
         })?;
+        if commands.is_empty() {
+            return Ok(());
+        }
         let mut out = launcher::stdout();
         let commands = parts::prepare(commands, &client, &mut out)?;
         for order in &commands {

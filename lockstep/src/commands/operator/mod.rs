@@ -15,6 +15,7 @@
 //! | [`market`] | ticks, lots, fees and delisting |
 //! | [`contract`] | lists, ends and settles contracts |
 //! | [`listed`] | what was listed at run time, and is not in the configuration |
+//! | [`open`] | opens a closed cluster |
 //! | [`void_hold`] | releases a customer's hold |
 
 mod account;
@@ -28,6 +29,7 @@ mod describe;
 mod limits;
 mod listed;
 mod market;
+mod open;
 mod parts;
 mod void_hold;
 

@@ -171,7 +171,7 @@ async fn follow_all(app: &App, round: u64) {
 /// Reads what the database lacks of each of the provider's lists, once. It serves a repair, which must not
 /// depend on a running service.
 pub(crate) async fn read_provider_lists(app: &App) -> Result<(), String> {
-    prepare(app).await?;
+    prepare_readings(app).await?;
     for listing in Listing::ALL {
         let read = lists::read_missing(app, listing).await;
         read.map_err(|reason| format!("the provider's list of {} cannot be read: {reason}", listing.name()))?;
@@ -179,8 +179,14 @@ pub(crate) async fn read_provider_lists(app: &App) -> Result<(), String> {
     Ok(())
 }
 
+/// A closed cluster rejects the opening of the service's accounts, so after a restore no work begins until an operator
+/// has opened the cluster. A repair runs before that, and skips this step.
 async fn prepare(app: &App) -> Result<(), String> {
     set_up::open_accounts(app).await?;
+    prepare_readings(app).await
+}
+
+async fn prepare_readings(app: &App) -> Result<(), String> {
     let (provider, now) = (app.provider_name.clone(), app.now());
     app.database
         .run(move |connection| readings::prepare(connection, &provider, now))

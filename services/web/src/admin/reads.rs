@@ -232,6 +232,9 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         (!app.progress.is_current(now))
             .then(|| "This web node does not have the present state of the exchange.".to_owned()),
     );
+    alerts.extend(view.status["closed"]["since"].as_str().map(|since| {
+        format!("The cluster is closed: decisions from {since} on may be missing. Repeat them, then run `lockstep open`.")
+    }));
     alerts.extend(view.status["engines"]["differ"].as_str().map(|how| format!("The engines differ: {how}")));
     for node in view.status["nodes"].as_array().into_iter().flatten().filter(|node| node["ready"] != true) {
         let why = if node["state"] == "up" { node["unready"].as_str() } else { None };

@@ -29,7 +29,7 @@ pub struct InstructionClient {
     shutdown: Shutdown,
     patience: Nanos,
     until: Nanos,
-    leading: Option<LeaderHeartbeat>,
+    pub(super) leading: Option<LeaderHeartbeat>,
     send_at: Nanos,
 }
 
@@ -56,7 +56,7 @@ impl InstructionClient {
 
     /// Restarts the timeout, so that the next instruction gets the full `--patience` regardless of the time
     /// spent on the confirmation prompt or on earlier instructions.
-    pub(super) fn restart_timers(&mut self) {
+    pub fn restart_timers(&mut self) {
         (self.until, self.send_at) = (self.monitor.now().saturating_add(self.patience), Nanos(0));
     }
 
@@ -117,6 +117,11 @@ impl InstructionClient {
                 if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
             {
                 Ok(())
+            }
+            Some(InstructionRefusal::NotAnOperatorCommand(kind)) if kind == wire::CommandKind::Tick as u8 => {
+                bail!(
+                    "the leading supervisor's release cannot open a cluster: upgrade the supervisors; nothing was changed"
+                )
             }
             Some(why) => bail!("the supervisors reject it: {why}; nothing was changed"),
             None => Ok(()),

@@ -5,6 +5,7 @@
 //! | `key` | operator keys and signing |
 //! | `client` | retransmits an instruction until the supervisors decide, and fetches the result |
 //! | `nodes` | promoting, draining and returning nodes |
+//! | `opening` | opening a closed cluster |
 //! | `approve` | approval of an instruction by a second operator |
 //! | `parts` | commands that consist of several instructions |
 
@@ -12,6 +13,7 @@ mod approve;
 mod client;
 mod key;
 pub mod nodes;
+mod opening;
 mod parts;
 
 pub use approve::ApproveArgs;
@@ -162,20 +164,25 @@ impl Identity {
     }
 }
 
-/// Prompts the user to confirm by typing exactly `words`. Any other input is an error, so that a script fails
-/// visibly.
-pub fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
+/// Asks a question, and returns the answer. Returns `None` if the input has ended.
+pub fn ask(question: &str) -> anyhow::Result<Option<String>> {
     let mut out = launcher::stdout();
-    write!(out, "{question} Type \"{words}\" to confirm: ")?;
+    write!(out, "{question}")?;
     out.flush()?;
     let mut line = String::new();
     std::io::stdin().lock().read_line(&mut line).context("cannot read the answer")?;
     if line.is_empty() {
         writeln!(out)?;
-        anyhow::bail!(
-            "there was no answer, so nothing was changed: add --yes where no person can confirm it"
-        );
+        return Ok(None);
     }
-    anyhow::ensure!(line.trim() == words, "the answer was not \"{words}\", so nothing was changed");
+    Ok(Some(line.trim().to_owned()))
+}
+
+/// Prompts the user to confirm by typing exactly `words`. Any other input is an error, so that a script fails
+/// visibly.
+pub fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
+    let answer = ask(&format!("{question} Type \"{words}\" to confirm: "))?
+        .context("there was no answer, so nothing was changed: add --yes where no person can confirm it")?;
+    anyhow::ensure!(answer == words, "the answer was not \"{words}\", so nothing was changed");
     Ok(())
 }

@@ -134,6 +134,12 @@ impl StatusCollector {
                 help,
                 health.log_ahead().0 as f64 / 1e9,
             )?;
+            let help = "1 at the leader while the cluster is closed after a restore or an accepted loss: see `lockstep open`.";
+            metrics.gauge(
+                "lockstep_sequencer_cluster_closed",
+                help,
+                health.is_cluster_closed.load(Ordering::Relaxed),
+            )?;
         }
         Ok(())
     }

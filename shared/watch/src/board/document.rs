@@ -18,6 +18,11 @@ impl StatusBoard {
             "epoch": leader.map(|status| status.epoch),
             "leader": leader.map(|status| self.name(status.node)),
             "hot_engine": self.hot_engine().map(|hot| self.name(hot.status.node)),
+            "closed": self.closure().map(|closure| json!({
+                "reason": closure.reason,
+                "since": cluster::text::Utc(closure.since).to_string(),
+                "last_frame": closure.after,
+            })),
             "engines": {
                 "agreed_position": self.agreed().map(|agreed| agreed.seq),
                 "comparisons": self.compared(),

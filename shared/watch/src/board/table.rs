@@ -76,6 +76,9 @@ impl StatusBoard {
             }
             (None, None) => table.push_str("engines not compared yet\n"),
         }
+        if let Some(closure) = self.closure() {
+            let _ = writeln!(table, "CLOSED: the cluster is {closure}. {}", cluster::closure::NEXT_STEP);
+        }
         let has_dispute = self.disputes().is_some_and(|it| it.open.is_some() || !it.fenced.is_empty());
         if (has_dispute || self.mismatch.is_some()) && self.configuration.schema().name().is_some() {
             let _ = writeln!(table, "{}", cluster::text::DIVERGENCE_HINT);

@@ -31,3 +31,17 @@ fn followers_that_trust_any_logger_call_a_wrong_position_current() {
     }
     panic!("no check has found: {missed:?}");
 }
+
+#[test]
+fn an_accepted_loss_keeps_the_cluster_closed_through_failovers_until_the_operator_opens_it() {
+    let (mut opened, mut failovers) = (0, 0);
+    for seed in 30..50 {
+        let outcome = run_plan(Plan::with_recovery(seed), false);
+        // The history's checker rejects a trade, a payment or a later timestamp in a closed cluster.
+        assert_eq!(outcome.violation, None, "seed {seed}");
+        let count = |what| outcome.counts.get(what).copied().unwrap_or(0);
+        opened += count("cluster opened");
+        failovers += count("epoch begun in a closed cluster");
+    }
+    assert!(opened > 0 && failovers > 0, "opened {opened} times, after {failovers} failovers");
+}

@@ -42,3 +42,6 @@ pub use command::{ChaosArgs, cluster_plan, shaped_plan};
 pub use fault::{Fault, FaultKind};
 pub use report::ChaosReport;
 pub use rounds::{Round, Settings};
+
+/// The command that opens the cluster after an accepted loss. The checker expects every surviving order to stay.
+const OPEN: [&str; 7] = ["open", "--keep-orders", "--by", "chaos", "--why", "the loss is known", "--yes"];

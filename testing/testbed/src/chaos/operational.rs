@@ -123,10 +123,18 @@ impl Rounds<'_> {
         }
         let patience = (self.settings.patience.0 / Nanos::SECOND.0).to_string();
         self.cluster.console(&["recover", "--patience", &patience])?;
+        // The gateways would exit when the cluster closes, and nothing would start them again.
+        let gateways: Vec<_> =
+            self.cluster.configuration().nodes_of(cluster::Role::Gateway).cloned().collect();
+        for gateway in &gateways {
+            self.mark_ended(gateway.id);
+            self.cluster.kill(&gateway.name)?;
+        }
         let accept = ["--accept-loss", "--by", "chaos", "--why", "gone on purpose"];
         let output = self.cluster.console(&[&["recover", "--patience", &patience], &accept[..]].concat())?;
         ensure!(output.contains("The loss is accepted"), "lockstep recover says: {output}");
-        Ok(())
+        self.cluster.console(&[&super::OPEN[..], &["--patience", &patience]].concat())?;
+        gateways.iter().try_for_each(|gateway| self.cluster.start(&gateway.name, None))
     }
 
     /// An operator switches to the latest rules, and raises a limit.

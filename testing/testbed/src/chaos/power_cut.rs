@@ -219,6 +219,7 @@ impl PowerCuts {
             shown.contains("Nothing was changed. To continue") && cluster.board().leader().is_none();
         let accept = ["--accept-loss", "--by", "chaos", "--why", "the power was cut on purpose"];
         let accepted = cluster.console(&[&recover[..], &accept].concat())?;
+        cluster.console(&[&super::OPEN[..], &["--patience", &patience]].concat())?;
         let last = accepted.lines().last().unwrap_or_default();
         for line in shown.lines().chain([last]) {
             writeln!(notes, "    | {line}")?;

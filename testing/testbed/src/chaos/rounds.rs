@@ -128,7 +128,11 @@ impl Round {
     /// Whether clients lose their connections.
     #[must_use]
     pub fn disconnects_clients(&self) -> bool {
-        self.targets.iter().any(|target| target.role == Role::Gateway && target.kind.ends_processes())
+        // Giving up loggers closes the cluster, which ends every gateway.
+        self.targets.iter().any(|target| {
+            target.kind == FaultKind::AbandonLoggers
+                || target.role == Role::Gateway && target.kind.ends_processes()
+        })
     }
 
     /// Whether clients stay connected to a gateway that cannot answer meanwhile.

@@ -60,6 +60,7 @@ fn a_backup_of_a_running_cluster_is_continued_and_restores_every_acknowledged_or
     hosts.start_all();
     assert_eq!(hosts.count_open(3, &orders), orders.len());
     hosts.console(&format!("halt ETH-USD {OPERATOR}"));
+    hosts.open();
     let repeated = hosts
         .client(1)
         .order_until("first", |report| report.contains("|150=0|") || report.contains("|103=6|"));
@@ -96,6 +97,7 @@ fn a_restore_to_a_chosen_frame_wins_over_a_host_that_kept_the_later_history() {
 
     hosts.start_all();
     assert_eq!((hosts.count_open(3, &kept), hosts.count_open(3, &dropped)), (kept.len(), 0));
+    hosts.open();
     // Their ids are free again, also at the gateway that had seen them.
     assert_eq!(hosts.place(3, "dropped", 5), dropped[..5]);
     let refused = hosts.try_console("backup --to copy").unwrap_err();
@@ -362,6 +364,7 @@ fn a_restore_on_two_hosts_is_enough_and_the_third_is_shut_out_until_it_is_emptie
     wait::until("it is reported", || {
         hosts.console("status --once").contains("PROBLEM: a restore or a recovery lies between")
     });
+    hosts.open();
     hosts.place(1, "beside", 1);
     hosts.kill(3);
     bring(&hosts, 3, ["data", "old"]);
@@ -387,6 +390,7 @@ fn a_gateway_that_missed_a_restore_never_uses_its_old_index_of_ids() {
     hosts.start_all();
     wait::until("an index is in use", || indexed(&hosts, "client_order_id_position") > Some(0.0));
     assert_eq!(indexed(&hosts, "client_order_ids"), Some(0.0));
+    hosts.open();
     assert!(hosts.console(pay).contains("status=done"));
     assert!(hosts.console(pay).contains("status=repeated"));
 }
@@ -538,6 +542,7 @@ fn the_archive_alone_restores_a_cluster_and_no_empty_one_opens_beside_it() {
     hosts.kill(1);
     hosts.console("restore --from store --accept-loss");
     hosts.start_all();
+    hosts.open();
     assert_eq!(hosts.count_open(1, &orders[..200]), 200);
     wait::until("the archive continues elsewhere", || {
         !hosts.files("store/logger-1/log-2", ".seg").is_empty()
@@ -643,6 +648,7 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
     let done = console(&hosts, "restore --from s3://venue/lockstep/daily --accept-loss", "true").unwrap();
     assert_eq!(number_after(&done, "ends with frame "), last);
     hosts.start_all();
+    hosts.open();
     // The load has filled some of the orders, so their ids show that they are there.
     let mut client = hosts.client(1);
     for name in orders {

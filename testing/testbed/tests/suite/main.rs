@@ -19,6 +19,7 @@ mod checkpoints;
 mod client_order_ids;
 mod client_packages;
 mod clients;
+mod closed;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;
 mod contract_console;

@@ -32,6 +32,18 @@ fn a_pay_out_that_the_restored_cluster_has_lost_is_booked_again_and_not_paid_twi
     wait::until("money waits", || market.has_metric("payments_books_differ 1"));
     let report = repair(&market);
     assert!(report.contains("pay-out p-1 (seller alice), 100.00 USD"), "{report}");
+    // The cluster is still closed. It takes the repair, but not a transfer that is only labelled as one.
+    let forged = json!({
+        "transaction_id": "forged", "from_account": "bob", "to_account": "alice", "amount": "1.00", "currency": "USD",
+        "code": wire::batch::PAYMENT_CODE, "value_date": 1_700_000_000_000_u64,
+    });
+    let refused = market.wallets[0].request("POST", "/v1/wallet/balance_transfer", None, &forged.to_string());
+    assert!(
+        refused.status == 429 && refused.body.to_string().contains("closed after a restore"),
+        "{}",
+        refused.body
+    );
+    market.open_cluster();
     market.wait_for("/v1/pay-outs/p-2", "/pay_out_status", "REFUSED");
     assert_eq!([market.funds("alice"), market.funds("bob")], [[0, 0], [27_000, 0]]);
     assert_eq!(market.provider_list("transfers").len(), 1);
@@ -142,4 +154,23 @@ fn the_first_comparison_begins_where_retention_has_left_the_postings() {
     market.pay_out("p-1", "alice", "150.00");
     market.wait_for("/v1/pay-outs/p-1", "/pay_out_status", "PAID");
     market.assert_books_agree();
+}
+
+#[test]
+fn a_pay_out_whose_money_was_reserved_before_the_backup_is_not_sent_until_the_cluster_is_opened() {
+    let mut market = Marketplace::start(IMMEDIATE_PAY_OUTS);
+    market.onboard("alice");
+    market.sell(1, "alice", "100.00");
+    // The provider has kept its fee, so the pay-out waits for funds.
+    market.pay_out("p-1", "alice", "100.00");
+    market.wait_for_funds("alice", [0, 10_000]);
+    market.back_up_cluster();
+    market.restore_cluster_later(1);
+    market.submit("/dashboard/balance", "amount=100000&currency=usd");
+    let rejections = || market.service_log().matches("payments wait: ").count();
+    let before = rejections();
+    wait::until("the service has asked twice more", || rejections() >= before + 2);
+    assert_eq!(market.provider_list("transfers").len(), 0);
+    market.open_cluster();
+    market.wait_for("/v1/pay-outs/p-1", "/pay_out_status", "PAID");
 }

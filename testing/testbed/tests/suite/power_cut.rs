@@ -144,9 +144,20 @@ fn an_operator_continues_without_two_loggers_while_the_sequencer_runs() {
         "{text}"
     );
     let word = ["--accept-loss", "--by", "desk", "--why", "a test"];
+    let gateways: Vec<_> = configuration.nodes_of(Role::Gateway).collect();
+    gateways.iter().for_each(|gateway| cluster.allow_end(&gateway.name));
     let (accepted, text) = recover(&configuration, &word);
     assert!(accepted && text.contains("The loss is accepted: epoch "), "{text}");
-    client.order_until("after", |answer| answer.contains("|150=0|"));
+    // The gateways exit, because they may have admitted orders that the closed cluster must not execute.
+    for gateway in gateways {
+        wait::until("the gateway exits", || {
+            cluster.poll().unwrap();
+            !cluster.is_running(&gateway.name)
+        });
+        cluster.start_node(gateway).unwrap();
+    }
+    cluster.console(&support::OPEN).unwrap();
+    Client::log_on_when_ready(gateway).order_until("after", |answer| answer.contains("|150=0|"));
 
     // An epoch that was reserved for a standby is skipped.
     let recovered =

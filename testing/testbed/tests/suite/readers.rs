@@ -221,6 +221,7 @@ fn a_position_that_a_restore_has_lost_is_an_error_and_an_earlier_one_continues()
     hosts.console("restore --from copy --accept-loss");
 
     let key = start(&mut hosts);
+    hosts.open();
     let ids = (0..).map(|nth| format!("new-{nth}")).take(200);
     let new = 1 + ids.take_while(|id| pay(&key, id, "shop", 1)["seq"].as_u64() <= lost.as_u64()).count();
     let after = |seq: &Value| {

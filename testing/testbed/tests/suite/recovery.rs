@@ -73,6 +73,7 @@ fn each_loss_is_shown_before_it_is_accepted_and_the_abandoned_host_cannot_undo_t
         assert!(refusal.contains("had not been shown before"), "{refusal}");
         recover(&hosts, ACCEPT, success).unwrap();
     }
+    hosts.open();
     let later = hosts.place(1, "later", 5);
 
     hosts.start(3);
@@ -122,11 +123,13 @@ fn a_change_to_synced_after_a_power_cut_does_not_hide_the_loss() {
     hosts.start(1);
     recover(&hosts, "", "Nothing was changed").unwrap();
     recover(&hosts, ACCEPT, "has started").unwrap();
+    hosts.open();
 
     hosts.place(1, "synced", 1);
     hosts.kill(1);
     std::fs::write(&boot, "an earlier boot").unwrap();
     hosts.start_all();
+    assert!(hosts.status()["closed"].is_null(), "a power cut that loses nothing has closed the cluster");
 }
 
 #[test]

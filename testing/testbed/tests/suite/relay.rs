@@ -130,6 +130,7 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
 
     let mut cluster = LocalCluster::start(site.clone(), binaries()).unwrap();
     cluster.wait_until_ready(&Shutdown::default()).unwrap();
+    assert!(cluster.console(&crate::support::OPEN).unwrap().contains("closed after a restore"));
     let report = load::run(&plan(&site, 2, 1), &Shutdown::default(), &mut |_| {}).unwrap();
     assert_eq!(report.unanswered, 0, "{report}");
     cluster.stop().unwrap();

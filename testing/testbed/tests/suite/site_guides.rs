@@ -150,4 +150,6 @@ fn a_second_site_is_set_up_and_takes_over() {
     let _second = start(&directory.join("site-b.toml"));
     let balance = shell(directory, "lockstep balance 1 --config site-b.toml");
     assert!(balance.contains("12.34"), "{balance}");
+    let opened = shell(directory, &format!("{} --yes", step("lockstep open").trim_end()));
+    assert!(opened.contains("The cluster is open."), "{opened}");
 }

@@ -229,6 +229,12 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
         (25.0, &json!("pending"))
     );
     coordinate("--repair", true, &[lost, "0 still differ"]);
+    assert_eq!(
+        (paris.balance("o'brien"), &london.get("/transfers/next")["status"]),
+        (125.0, &json!("pending")),
+        "a closed cluster takes the repair, but no new transfer"
+    );
+    paris.console(&crate::support::OPEN);
     london.wait_until_carried();
     assert_eq!(paris.balance("o'brien"), 126.0);
     assert_eq!(
@@ -249,6 +255,7 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     london.pay("reused", ["alice", "bob"], 200, Some(&paris));
     london.wait_until_carried();
     london.restart(true);
+    london.console(&crate::support::OPEN);
     wait_for_stop(&names[0]);
     london.pay("invoice-7", ["alice", "bob"], 100, None);
     london.pay("reused", ["alice", "bob"], 3, Some(&paris));

@@ -8,7 +8,7 @@ use super::{RejectedQuery, Rejection, read_id, read_key};
 use crate::exchange::reference_data::{Currency, Instruments};
 use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
-use wire::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations};
+use wire::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations, POSTS_PAY_OUT};
 use wire::command::{
     AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs,
     TransferMode, TransferMoney,
@@ -44,6 +44,8 @@ pub(crate) struct BatchRequest {
     id: ClOrdId,
     pub(crate) operations: u32,
     only_ends_holds: bool,
+    /// Whether every post in the batch was marked with [`POSTS_PAY_OUT`].
+    pub(crate) posts_pay_outs: bool,
 }
 
 impl BatchRequest {
@@ -55,11 +57,24 @@ impl BatchRequest {
         operations: Operations<'_>,
         attached: &mut AttachmentBuffer,
     ) -> Self {
-        let mut request = Self { command, id, operations: 0, only_ends_holds: true };
+        let mut request = Self { command, id, operations: 0, only_ends_holds: true, posts_pay_outs: true };
         attached.add_with(AttachmentKind::Operations, |to| {
             for Operation { action, attachments, is_linked, begins_request, .. } in operations.iter() {
                 request.operations += 1;
                 request.only_ends_holds &= matches!(action, Action::Resolve(_) | Action::ResolveSent(_));
+                let unmarked;
+                let action = match action {
+                    // The mark must not reach the engine, which compares a retry with all bytes of the original.
+                    Action::Resolve(resolve) if resolve.reserved == POSTS_PAY_OUT => {
+                        unmarked = wire::batch::Resolve { reserved: [0; 7], ..*resolve };
+                        Action::Resolve(&unmarked)
+                    }
+                    Action::Resolve(resolve) => {
+                        request.posts_pay_outs &= resolve.action == HoldAction::Void;
+                        action
+                    }
+                    _ => action,
+                };
                 Operation { is_linked, begins_request, ..Operation::new(action, attachments) }.write(to);
             }
         });

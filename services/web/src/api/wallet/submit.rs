@@ -18,9 +18,10 @@ use crate::router::{
 };
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
+use cluster::ClosureReason;
 use std::cell::OnceCell;
 use std::slice;
-use wire::batch::{Action, RefusalDetail};
+use wire::batch::{Action, Operation, PAYMENT_CODE, POSTS_PAY_OUT, RefusalDetail, Resolve, is_of_payments};
 use wire::event::RejectReason;
 use wire::{CurrencyId, Nanos};
 
@@ -38,6 +39,23 @@ pub(super) enum Order {
 /// Sends operations in order and returns a report for each. An engine rejection is an `Ok` report; `Err`
 /// means that there is no report.
 pub(super) async fn submit(
+    app: &App,
+    trader: Trader,
+    operations: &[OwnedOperation],
+    order: Order,
+) -> Vec<Result<LedgerReport, Problem>> {
+    let results = submit_once(app, trader, operations, order).await;
+    // A closed cluster accepts the post of a pay-out, but only this node can tell that a hold is one.
+    if let ([operation], [Err(problem)]) = (operations, &results[..])
+        && ClosureReason::is_rejection(&problem.detail)
+        && let Some(marked) = marked_pay_out(app, trader, operation)
+    {
+        return Box::pin(submit_once(app, trader, &[marked], order)).await;
+    }
+    results
+}
+
+async fn submit_once(
     app: &App,
     trader: Trader,
     operations: &[OwnedOperation],
@@ -157,6 +175,17 @@ pub(in crate::api) async fn send(
         .await
         .pop()
         .expect("one result for each operation")
+}
+
+/// If the operation posts a hold that the payment service has placed in favour of one of its own accounts, returns it
+/// with the mark that says so.
+fn marked_pay_out(app: &App, trader: Trader, operation: &OwnedOperation) -> Option<OwnedOperation> {
+    let Operation { action: Action::Resolve(&post), attachments, .. } = operation.get() else { return None };
+    let (held, _) = super::prepare::find_hold(app, trader, post.hold).ok()?;
+    let payee = app.state().wallet.accounts.name(held.other)?;
+    let marked = Resolve { reserved: POSTS_PAY_OUT, ..post };
+    (held.code == PAYMENT_CODE && is_of_payments(payee))
+        .then(|| OwnedOperation::of(&Operation::new(Action::Resolve(&marked), attachments)))
 }
 
 /// Executes one operation, and turns a rejection into an error.

@@ -69,7 +69,7 @@ bodies! {
         amount: Money,
         /// Post or void.
         action: HoldAction,
-        /// Reserved; written as zero.
+        /// Zero in the log. On the way to a gateway, it may be [`POSTS_PAY_OUT`].
         reserved: [u8; 7],
     }
 
@@ -191,6 +191,18 @@ bodies! {
         /// The key.
         key: SessionId,
     }
+}
+
+/// The `code` of the payment service's operations.
+pub const PAYMENT_CODE: u16 = 20_545;
+/// The reserved bytes with which a web node tells a gateway that a [`Resolve`] posts a hold of the payment service.
+/// That books money which the provider has already paid, so a closed cluster accepts it.
+pub const POSTS_PAY_OUT: [u8; 7] = [1, 0, 0, 0, 0, 0, 0];
+
+/// Whether the name is one that the payment service gives to its own accounts.
+#[must_use]
+pub fn is_of_payments(account: AccountName) -> bool {
+    [b"payments-", b"clearing-"].iter().any(|prefix| account.text().as_bytes().starts_with(*prefix))
 }
 
 /// Sentinel for the default lower bound on a balance: zero, unless an operator has allowed an overdraft.

@@ -77,6 +77,12 @@ impl Workload for Clients {
         record.handle_command(frame);
     }
 
+    fn trades_or_pays(event: &Event<'_>) -> bool {
+        use wire::EventKind::{Accepted, Filled, LegPosted, MoneyTransferred, Replaced};
+        let kinds = [Accepted, Filled, LegPosted, MoneyTransferred, Replaced].map(|kind| kind as u8);
+        kinds.contains(&event.header().kind) || event.header().kind == wire::event::compact::KIND
+    }
+
     fn record_event(record: &mut Record, event: &Event<'_>) -> Verdict {
         let attached = event.attachments();
         contracts::count(event);

@@ -160,6 +160,11 @@ impl Hosts {
         self.console("status --until settled --patience 60");
     }
 
+    /// Opens the cluster after a restore or an accepted loss, and keeps its orders.
+    pub(crate) fn open(&self) {
+        self.console(&super::OPEN.join(" "));
+    }
+
     pub(crate) fn signal(&self, host: usize, signal: Signal) {
         kill_process(Pid::from_child(&self.processes[&host]), signal).unwrap();
     }

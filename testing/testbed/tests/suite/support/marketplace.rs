@@ -134,9 +134,24 @@ impl Marketplace {
     }
 
     pub(crate) fn restore_cluster(&mut self) {
+        self.restore_cluster_later(0);
+    }
+
+    /// Stops everything, and restores the cluster so many days later.
+    pub(crate) fn restore_cluster_later(&mut self, days: i64) {
         self.stop_all();
+        self.set_clocks_ahead(days);
         self.hosts.console("restore --from copy --accept-loss");
         self.start_all();
+    }
+
+    /// What the web nodes, the sandbox and the service have logged.
+    pub(crate) fn service_log(&self) -> String {
+        std::fs::read_to_string(self.hosts.path("log-services")).unwrap()
+    }
+
+    pub(crate) fn open_cluster(&self) {
+        self.hosts.open();
     }
 
     /// Restores the cluster while the web nodes and the service keep running, and waits until the web nodes have
@@ -144,6 +159,7 @@ impl Marketplace {
     pub(crate) fn restore_cluster_unnoticed(&mut self, meanwhile: impl FnOnce(&Self)) {
         wait::until("the service is idle", || self.has_metric("payments_due 0"));
         self.hosts.restore_behind_followers("copy");
+        self.open_cluster();
         meanwhile(self);
         for mut web in self.processes.drain(..2).collect::<Vec<_>>() {
             wait::until("the web node ends", || web.0.try_wait().unwrap().is_some());
@@ -181,11 +197,15 @@ impl Marketplace {
     /// Stops everything, and starts it again so many days later.
     pub(crate) fn advance(&mut self, days: i64) {
         self.stop_all();
+        self.set_clocks_ahead(days);
+        self.start_all();
+    }
+
+    fn set_clocks_ahead(&mut self, days: i64) {
         self.days += days;
         for host in [0, 1] {
             self.hosts.set_clock(host, self.days * DAY_SECONDS);
         }
-        self.start_all();
     }
 
     /// Opens an account with one of the two keys, unless it exists, and returns its number.

@@ -79,3 +79,7 @@ pub(crate) fn has_tools_of_manual() -> bool {
     use testing::skip::{has, has_python, needs};
     has(needs::CURL, "curl", &["--version"]) && has_python()
 }
+
+/// The command that opens a closed cluster, and keeps its orders.
+pub(crate) const OPEN: [&str; 9] =
+    ["open", "--keep-orders", "--by", "test", "--why", "test", "--yes", "--patience", "60"];

@@ -70,6 +70,7 @@ mod quickfix;
 mod readers;
 mod recovery;
 mod relay;
+mod released;
 mod repeated_writes;
 mod revocation;
 mod sample_client;

@@ -1,0 +1,164 @@
+//! Starts a sample's cluster with this build, from its data or from a backup.
+
+use super::facts::{Exchange, Facts, LogEnd, Request, ServiceCommand, Upgraded, compare, compare_state};
+use super::files::{self, LOG};
+use super::installation::{Installation, address_in};
+use crate::support::web::HttpClient;
+use archive::SnapshotStore;
+use serde_json::{Value, json};
+use testing::wait::PATIENCE;
+
+/// Upgrades the cluster, and compares its answers with the facts.
+pub(super) fn upgrade(installation: &mut Installation, facts: &Facts) {
+    start_other_site(installation);
+    installation.start_nodes();
+    activate(installation, facts);
+    let settled = format!("status --until settled {}", patience());
+    installation.eventually("all nodes settle", |installation| installation.run(&settled));
+    match facts.upgraded.as_ref().expect("the sample has a cluster") {
+        Upgraded::Exchange(exchange) => ask_exchange(installation, exchange),
+        Upgraded::Service(commands) => ask_service(installation, commands),
+    }
+    check_new_snapshot(installation, facts);
+}
+
+/// Restores a backup after the loss of every other copy. A restored cluster need not serve clients, so only an
+/// operator's commands are used. None of them reads a service's state, so only an exchange is started.
+pub(super) fn restore(installation: &mut Installation, facts: &Facts, backup: &str, end: &LogEnd) {
+    let other_backups = facts.backups.keys().map(String::as_str).filter(|other| *other != backup);
+    for lost in ["data", "archive"].into_iter().chain(other_backups).map(|name| installation.path(name)) {
+        if lost.exists() {
+            std::fs::remove_dir_all(&lost).unwrap();
+            std::fs::create_dir(&lost).unwrap();
+        }
+    }
+    installation.expect("the restore", installation.run(&format!("restore --from {backup} --accept-loss")));
+    files::check_log(installation, LOG, end);
+    if let Some(state) = &end.state {
+        installation.start_nodes();
+        activate(installation, facts);
+        // The present state depends on whether timers have fired, so this asks for the backup's last moment.
+        let line = format!("at {}", state["stamped"].as_str().unwrap());
+        installation.eventually("the restored books and balances", |installation| {
+            compare_state(state, &installation.document(&line)?)
+        });
+    }
+}
+
+fn patience() -> String {
+    format!("--patience {}", PATIENCE.as_secs())
+}
+
+/// The newest rules of this build, or `None` for a service, whose `activate` takes no number.
+fn newest_rules(installation: &Installation, facts: &Facts) -> Option<u32> {
+    facts.is_exchange().then(|| {
+        let version = installation.expect("the version", installation.run("--version"));
+        let (_, rest) = version.split_once("rules ").expect("the version names the rules");
+        rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap()
+    })
+}
+
+/// The options with which the sample's first operator signs a command. A cluster without operators takes any name.
+fn signature(installation: &Installation) -> String {
+    let signers = [("anna", "anna.key"), ("admin", "cluster.operator.key")];
+    let signer = signers.into_iter().find(|(_, key)| installation.path(key).exists());
+    let by = signer.map_or_else(|| "admin".to_owned(), |(name, key)| format!("{name} --key {key}"));
+    format!("--by {by} --why upgrade --yes {}", patience())
+}
+
+/// The last step of an upgrade. Until then a cluster need not settle or serve clients, so nothing waits for that.
+fn activate(installation: &mut Installation, facts: &Facts) {
+    let rules = newest_rules(installation, facts);
+    let command = rules.map_or_else(|| "activate".to_owned(), |rules| format!("rules {rules}"));
+    let line = format!("{command} {}", signature(installation));
+    installation.eventually("the activation", |installation| installation.run(&line));
+}
+
+/// Starts the receiver of the sample's relay, if it has one, on the copy that the release wrote.
+fn start_other_site(installation: &mut Installation) {
+    let settings = installation.settings("cluster.toml");
+    if let Some(relay) = settings.get("relay") {
+        let (address, name) =
+            (address_in(&relay["to"]).unwrap(), settings["cluster"]["name"].as_str().unwrap());
+        let line = format!(
+            "relay keep --listen {address} --data copy --cluster {name} --segment 131072 \
+             --certificate site.pem --key site.key --authority authority.pem"
+        );
+        installation.start("other-site", &line);
+    }
+}
+
+fn ask_exchange(installation: &mut Installation, exchange: &Exchange) {
+    installation.eventually("books and balances", |installation| {
+        compare_state(&exchange.state, &installation.document("at now")?)
+    });
+    ask(installation, exchange, &exchange.balances);
+    assert_eq!(installation.path("payments.db").exists(), !exchange.payments.is_empty());
+    if !exchange.payments.is_empty() {
+        start_payments(installation);
+        ask(installation, exchange, &exchange.payments);
+        installation
+            .eventually("payments and wallet agree", |installation| installation.run("payments compare"));
+    }
+    let is_fill = |order: &Request| order.method == "POST" && order.answer["body"]["status"] == "filled";
+    assert!(exchange.trades.iter().any(is_fill), "the facts have no trade");
+    ask(installation, exchange, &exchange.trades);
+}
+
+/// Starts the sandbox provider, and the payment service, which migrates its database.
+fn start_payments(installation: &mut Installation) {
+    let settings = installation.settings("payments.toml");
+    let (provider, url) =
+        (address_in(&settings["provider"]["url"]).unwrap(), settings["url"].as_str().unwrap());
+    let line = format!(
+        "payments sandbox --listen {provider} --journal sandbox.journal --webhook-url {url}/v1/webhooks/sandbox"
+    );
+    installation.start("sandbox", &line);
+    installation.start("payments", "payments serve");
+}
+
+/// Repeats each request until it gets the recorded answer, because a node may be starting or catching up.
+fn ask(installation: &mut Installation, exchange: &Exchange, requests: &[Request]) {
+    for Request { name, who, method, path, key, body, answer } in requests {
+        let address = if who == "shop" {
+            address_in(&installation.settings("payments.toml")["listen"])
+        } else {
+            let settings = installation.settings("cluster.toml");
+            settings["node"].as_array().unwrap().iter().find_map(|node| address_in(node.get("api")?))
+        };
+        let client = HttpClient { address: address.unwrap(), token: Some(exchange.tokens[who].clone()) };
+        let body = body.as_ref().map_or_else(String::new, Value::to_string);
+        installation.eventually(name, |_| {
+            let response =
+                client.try_request(method, path, key.as_deref(), &body).map_err(|error| error.to_string())?;
+            compare(answer, &json!({"status": response.status, "body": response.body}))
+                .map_err(|difference| format!("{difference}, in {response:?}"))
+        });
+    }
+}
+
+fn ask_service(installation: &Installation, commands: &[ServiceCommand]) {
+    assert!(!commands.is_empty(), "the facts have no request");
+    for ServiceCommand { command, prints } in commands {
+        let printed = installation.expect(command, installation.run(&format!("{command} {}", patience())));
+        assert_eq!(printed.lines().collect::<Vec<_>>(), *prints, "{command}");
+    }
+}
+
+/// The engines began with the release's snapshot. If loading it lost or changed anything, their next snapshot
+/// differs from a replay of the whole log.
+fn check_new_snapshot(installation: &mut Installation, facts: &Facts) {
+    let store = SnapshotStore::open_read_only(&installation.path("data/logger-1/snapshots"));
+    let head = installation.eventually("a new snapshot", |installation| {
+        installation.run(&format!("snapshot {}", patience()))?;
+        let newest = store.list().map_err(|error| error.to_string())?.pop().ok_or("the logger has none")?;
+        store.verify(newest).map_err(|error| error.to_string())
+    });
+    assert!(head.info.position.seq.0 > facts.log.replay["seq"].as_u64().unwrap(), "{head:?}");
+    if let Some(rules) = newest_rules(installation, facts) {
+        assert_eq!(head.info.rules.0, rules);
+    }
+    installation.eventually("the replay up to the new snapshot", |installation| {
+        files::replay_reaches(installation, &head)
+    });
+}

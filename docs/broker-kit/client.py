@@ -68,7 +68,7 @@ class Session:
             self.numbers.next_out = self.numbers.next_in = 1
         more = [(141, "Y")] if reset else []
         if password:  # FIX 4.2 has no field for it, and uses RawData
-            more += [(95, len(password.encode())), (96, password)] if self.version == "FIX.4.2" else [(554, password)]
+            more += [(95, str(len(password.encode()))), (96, password)] if self.version == "FIX.4.2" else [(554, password)]
         self.send("A", (98, 0), (108, self.heartbeat), *more)
         answer = self.next_message(patience=10)
         if answer is None:

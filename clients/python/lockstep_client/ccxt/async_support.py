@@ -110,7 +110,7 @@ class lockstep(Exchange):
 
     def __init__(self, config={}):
         super().__init__(config)
-        if self.synchronous and self.verify is True and config.get("cafile"):
+        if self.synchronous and config.get("cafile"):
             # Only ccxt's asynchronous classes read `cafile`. The others pass one of these, depending on the version, to `requests`.
             self.verify = self.validateServerSsl = os.fspath(config["cafile"])
 

@@ -274,6 +274,15 @@ groups:
           summary: "{{ $labels.node }} cannot write a usable snapshot"
           description: "Earlier snapshots are kept, but restarts take longer and nothing more is archived. `lockstep status` has the reason."
           runbook: "docs/reference/runbook.md#a-snapshot-or-timer-fails"
+      # A day leaves time to decide against a rollback.
+      - alert: LockstepUpgradeIncomplete
+        expr: min by (cluster) (lockstep_engine_upgrade_incomplete) > 0
+        for: 1d
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: the upgrade waits for its last step"
+          description: "The new release's rules, and the fixes in them, are not active. `lockstep status` names the command."
+          runbook: "docs/reference/runbook.md#an-upgrade-waits-for-its-last-step"
       - alert: LockstepTimersLost
         expr: max by (cluster) (increase(lockstep_engine_lost_timers_total[15m])) > 0
         labels: {severity: ticket}
@@ -376,15 +385,15 @@ groups:
         expr: max by (cluster) (lockstep_backup_vanished) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.cluster }}: backup.to no longer holds the backup"
-          description: "No backups are taken. Mount its storage, or begin a new backup with lockstep backup."
+          summary: "{{ $labels.cluster }}: backup.to holds no backup"
+          description: "No backups are taken. Mount its storage or, if it is new, begin the backup with lockstep backup."
           runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
       - alert: LockstepBackupOfOtherLog
         expr: max by (cluster) (lockstep_backup_of_other_log) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: backup.to holds the backup of another log"
-          description: "The cluster may have lost all its data. Restore that backup, or point backup.to at an empty place."
+          description: "No backups are taken. Begin a backup in an empty place, and point backup.to there."
           runbook: "docs/reference/runbook.md#the-backup-is-of-another-log"
       - alert: LockstepSecondSiteDown
         expr: lockstep_relay_connected == 0

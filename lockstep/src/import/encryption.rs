@@ -1,13 +1,10 @@
 //! Keeps the import's token off the network: it requires TLS, and chooses the authority that verifies the web node.
 
 use anyhow::{Context, ensure};
+use http_common::client::{ClientLimits, HttpClient};
 use node::Configuration;
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-
-/// The variable that replaces this host's root certificates for the HTTP client.
-const ROOTS_VARIABLE: &str = "SSL_CERT_FILE";
+use std::path::PathBuf;
+use std::sync::Arc;
 
 #[derive(Clone, clap::Args)]
 pub(super) struct EncryptionArgs {
@@ -24,15 +21,17 @@ pub(super) struct EncryptionArgs {
 }
 
 impl EncryptionArgs {
-    /// Checks that the token may be sent to `url`. Call this before any other work, since it may start the
-    /// command anew.
-    pub(super) fn prepare(&self, url: &str) -> anyhow::Result<()> {
+    /// A client for `url`, if the token may be sent there.
+    pub(super) fn client(&self, url: &str, limits: ClientLimits) -> anyhow::Result<HttpClient> {
         ensure!(
             self.allow_unencrypted || http_common::cleartext::is_safe_for_secrets(url),
             "the token would cross the network to {url} unencrypted, so nothing was sent: give --url the web node's \
              https:// address. On a private link, --allow-unencrypted sends it anyway"
         );
-        self.ca.clone().or_else(|| self.authority_of_cluster(url)).map_or(Ok(()), |file| trust(&file))
+        let Some(authority) = self.ca.clone().or_else(|| self.authority_of_cluster(url)) else {
+            return HttpClient::with_limits(limits).context("cannot read the certificates of this host");
+        };
+        Ok(HttpClient::trusting(Arc::unwrap_or_clone(secrets::client_config(&authority, None)?), limits))
     }
 
     /// The cluster's own authority, if `url` is one of its web nodes. A proxy has a certificate of its own.
@@ -49,17 +48,4 @@ impl EncryptionArgs {
         });
         is_listed.then_some(authority)
     }
-}
-
-/// Makes the HTTP client trust only this authority. The client takes that from the environment, which a running
-/// program cannot safely change, so this replaces the process with the same command.
-fn trust(authority: &Path) -> anyhow::Result<()> {
-    if std::env::var_os(ROOTS_VARIABLE).is_some_and(|file| file == authority) {
-        return Ok(());
-    }
-    // The HTTP client would not name the file if it is unusable.
-    secrets::client_config(authority, None)?;
-    let mut command = Command::new(std::env::current_exe()?);
-    command.args(std::env::args_os().skip(1)).env(ROOTS_VARIABLE, authority).env_remove("SSL_CERT_DIR");
-    Err(command.exec()).context("cannot start the command with its authority")
 }

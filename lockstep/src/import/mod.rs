@@ -72,8 +72,7 @@ impl ImportArgs {
     /// A file cannot be read, a row would be or was rejected, the web node does not answer, or a balance differs at
     /// the end.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        self.encryption.prepare(&self.url)?;
-        let mut node = WebNode::new(&self.url, &self.token)?;
+        let mut node = WebNode::new(&self.url, &self.token, &self.encryption)?;
         let terms = node.terms()?;
         ensure!(
             terms.counts_value_dates,

@@ -4,6 +4,7 @@
 use super::messages::{BulkResults, Check, KnownTransfer, Problem};
 use super::note;
 use anyhow::{Context, bail, ensure};
+use super::encryption::EncryptionArgs;
 use http_common::client::{ClientLimits, HttpClient};
 use node::Clock;
 use serde::de::DeserializeOwned;
@@ -54,12 +55,12 @@ pub(super) struct WebNode {
 }
 
 impl WebNode {
-    pub(super) fn new(url: &str, token: &str) -> anyhow::Result<Self> {
+    pub(super) fn new(url: &str, token: &str, encryption: &EncryptionArgs) -> anyhow::Result<Self> {
         let limits = ClientLimits { max_response_bytes: 64 << 20, ..ClientLimits::default() };
         let clock = Clock::start();
         Ok(Self {
             runtime: tokio::runtime::Builder::new_current_thread().enable_all().build()?,
-            http: HttpClient::with_limits(limits).context("cannot read the certificates of this host")?,
+            http: encryption.client(url, limits)?,
             url: url.trim_end_matches('/').to_owned(),
             authorization: format!("Bearer {}", token.trim()),
             clock,

@@ -102,6 +102,17 @@ impl HttpClient {
         Ok(Self { client, limits })
     }
 
+    /// A client that trusts only the authorities of `tls`, instead of this host's root certificates.
+    #[must_use]
+    pub fn trusting(tls: rustls::ClientConfig, limits: ClientLimits) -> Self {
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(tls)
+            .https_or_http()
+            .enable_http1()
+            .wrap_connector(tcp_connector(limits.connect_timeout));
+        Self { client: Client::builder(TokioExecutor::new()).build(connector), limits }
+    }
+
     /// Sends a request.
     ///
     /// # Errors

@@ -1,10 +1,10 @@
 //! Talks to a web node for an import. It has one request in flight at a time, because a transfer may need the money
 //! of the one before it. Every request is idempotent, so any whose outcome is unknown is simply sent again.
 
+use super::encryption::EncryptionArgs;
 use super::messages::{BulkResults, Check, KnownTransfer, Problem};
 use super::note;
 use anyhow::{Context, bail, ensure};
-use super::encryption::EncryptionArgs;
 use http_common::client::{ClientLimits, HttpClient};
 use node::Clock;
 use serde::de::DeserializeOwned;

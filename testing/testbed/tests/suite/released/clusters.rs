@@ -8,11 +8,21 @@ use archive::SnapshotStore;
 use serde_json::{Value, json};
 use testing::wait::PATIENCE;
 
+/// An exchange and a service whose engines serve metrics, and whose upgrade has a last step.
+const SAMPLES_WITH_OLD_RULES: [&str; 2] = ["0.5.0", "kv-0.3.0"];
+
 /// Upgrades the cluster, and compares its answers with the facts.
 pub(super) fn upgrade(installation: &mut Installation, facts: &Facts) {
     start_other_site(installation);
     installation.start_nodes();
+    let is_watched = SAMPLES_WITH_OLD_RULES.contains(&installation.sample.as_str());
+    if is_watched {
+        await_reminder(installation, true);
+    }
     activate(installation, facts);
+    if is_watched {
+        await_reminder(installation, false);
+    }
     let settled = format!("status --until settled {}", patience());
     installation.eventually("all nodes settle", |installation| installation.run(&settled));
     match facts.upgraded.as_ref().expect("the sample has a cluster") {
@@ -72,6 +82,22 @@ fn activate(installation: &mut Installation, facts: &Facts) {
     let command = rules.map_or_else(|| "activate".to_owned(), |rules| format!("rules {rules}"));
     let line = format!("{command} {}", signature(installation));
     installation.eventually("the activation", |installation| installation.run(&line));
+}
+
+/// Waits until `status` and the alert's metric both say, or both do not say, that the upgrade lacks its last step.
+fn await_reminder(installation: &mut Installation, is_due: bool) {
+    let settings = installation.settings("cluster.toml");
+    let mut nodes = settings["node"].as_array().unwrap().iter();
+    let engine = nodes.find(|node| node["role"].as_str() == Some("engine")).unwrap();
+    let metrics = address_in(&engine["metrics"]).unwrap();
+    installation.eventually("the reminder of the last step", |installation| {
+        let notes = installation.document("status --once")?["notes"].to_string();
+        let (_, text) = launcher::metrics::get(metrics, "/metrics").map_err(|error| error.to_string())?;
+        let gauge = text.lines().find(|line| line.starts_with("lockstep_engine_upgrade_incomplete"));
+        let says =
+            (notes.contains("waits for its last step"), gauge.is_some_and(|line| line.ends_with(" 1")));
+        if says == (is_due, is_due) { Ok(()) } else { Err(format!("{notes}, {gauge:?}")) }
+    });
 }
 
 /// Starts the receiver of the sample's relay, if it has one, on the copy that the release wrote.

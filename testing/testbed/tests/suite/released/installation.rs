@@ -25,7 +25,7 @@ const LAST_LINES: usize = 25;
 
 /// Its processes are killed on drop.
 pub(super) struct Installation {
-    sample: String,
+    pub(super) sample: String,
     program: PathBuf,
     /// Each process, with the file that has its output.
     processes: Vec<(Child, PathBuf)>,

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Self
 from urllib.parse import unquote, urlencode
 
-from . import exact
+from . import cleartext, exact
 from .network import Network, sleep
 from .attempts import DAY_ENDED, Attempts, BatchAttempts, NoResponse, NotSent, backoff, is_transient, unknown
 from .attempts import ID_FIELDS as ID_FIELDS
@@ -35,13 +35,19 @@ class Transport:
         timeout: float = 10,
         tls: ssl.SSLContext | None = None,
         proxy: str | None = None,
+        allow_unencrypted: bool = False,
     ) -> None:
-        """A request is repeated for `patience` seconds, and each attempt may take `timeout`. `proxy` is the URL of an HTTP proxy."""
+        """A request is repeated for `patience` seconds, and each attempt may take `timeout`. `proxy` is the URL of an HTTP proxy.
+
+        Beyond loopback, a token needs https:// addresses. `tls` can trust a private authority. `allow_unencrypted` sends the token
+        without TLS, so that anybody on the path can read it.
+        """
         self.addresses = [address.strip().rstrip("/") for address in ([addresses] if isinstance(addresses, str) else addresses)]
         if not self.addresses or not all(address.startswith(("http://", "https://")) for address in self.addresses):
             raise ValueError(f"{addresses!r} are no addresses of web nodes: write them as in http://127.0.0.1:8080")
         if proxy is not None and not proxy.startswith(("http://", "https://")):
             raise ValueError("proxy is not the URL of an HTTP proxy: write it as in http://127.0.0.1:3128")
+        self._refusal = None if allow_unencrypted else cleartext.refusal(self.addresses, proxy, "allow_unencrypted=True")
         self.token, self.patience, self.timeout, self.tls = token and token.strip(), patience, timeout, tls
         self._node = 0
         self._network = Network(timeout, tls, proxy)
@@ -49,6 +55,16 @@ class Transport:
         self._day_expiry = float("-inf")
         # Each subscription notes this count, and ends once `close` has raised it.
         self._closings = 0
+
+    @property
+    def token(self) -> str | None:
+        return self._token
+
+    @token.setter
+    def token(self, token: str | None) -> None:
+        if token and self._refusal:
+            raise ValueError(self._refusal)
+        self._token = token
 
     def __enter__(self) -> Self:
         return self

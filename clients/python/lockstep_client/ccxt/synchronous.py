@@ -10,6 +10,7 @@ Histories take `since`, `limit`, and the params `until` and `paginate`.
 `stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
 former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop.
 An order's `fee` and a ticker's `quoteVolume` cost further requests. The options `fetchOrderFees` and `fetchQuoteVolume` turn them off.
+Beyond loopback, the key needs an https:// address, unless the option `allowUnencrypted` is set. `cafile` names a private authority.
 """
 
 import os
@@ -35,6 +36,8 @@ from ccxt.base.errors import (
     RateLimitExceeded,
     RequestTimeout,
 )
+
+from .. import cleartext
 
 PAGE = 1000
 BATCH = 20
@@ -106,6 +109,12 @@ class lockstep(Exchange):
     #: The latest `Trading-Day` header. It is `None` before the first response, and empty for a server of 0.3.0.
     trading_day: str | None = None
 
+    def __init__(self, config={}):
+        super().__init__(config)
+        if self.synchronous and config.get("cafile"):
+            # Only ccxt's asynchronous classes read `cafile`. The others pass one of these, depending on the version, to `requests`.
+            self.verify = self.validateServerSsl = os.fspath(config["cafile"])
+
     def describe(self):
         calls = [
             "cancelAllOrders", "cancelAllOrdersAfter", "cancelOrder", "createMarketBuyOrderWithCost", "createMarketOrderWithCost",
@@ -124,7 +133,7 @@ class lockstep(Exchange):
             "requiredCredentials": {"apiKey": True, "secret": False},
             "timeframes": {name: name for name in ["1s", "1m", "5m", "15m", "1h", "4h", "1d", "1w", "1M"]},
             "features": {"spot": {"fetchOHLCV": {"limit": PAGE}}},
-            "options": {"fetchOrderFees": True, "fetchQuoteVolume": True},
+            "options": {"fetchOrderFees": True, "fetchQuoteVolume": True, "allowUnencrypted": False},
             "precisionMode": TICK_SIZE,
             "exceptions": {"exact": {
                 "unauthorized": AuthenticationError,
@@ -176,6 +185,13 @@ class lockstep(Exchange):
             self.trading_day = day
         return super().on_rest_response(code, reason, url, method, response_headers, *rest)
 
+    def check_encryption(self):
+        # ccxt puts `proxyUrl` in front of the address, so the request goes there first.
+        addresses = filter(None, [self.urls["api"], self.proxyUrl, self.proxy_url])
+        proxy = self.httpProxy or self.http_proxy or self.httpsProxy or self.https_proxy or self.socksProxy or self.socks_proxy
+        if not self.options["allowUnencrypted"] and (refusal := cleartext.refusal(addresses, proxy, "the option allowUnencrypted")):
+            raise AuthenticationError(f"{self.id} {refusal}")
+
     def sign(self, path, api="public", method="GET", params={}, headers=None, body=None):
         url = f"{self.urls['api']}/{self.version}/{self.implode_params(path, params)}"
         day = params.get("firstAttemptDay")
@@ -186,6 +202,7 @@ class lockstep(Exchange):
         params = self.omit(params, [*self.extract_params(path), "firstAttemptDay"])
         if api not in ("public", ["public"]):
             self.check_required_credentials()
+            self.check_encryption()
             headers["Authorization"] = f"Bearer {self.apiKey}"
         if method in ("POST", "PUT"):
             body = self.json(params)

@@ -130,7 +130,10 @@ fn an_incarnation_survives_a_restart_of_the_process_but_no_new_mount() {
     for kind in ["ext4", "xfs", "btrfs"] {
         let dir = tempfile::tempdir().unwrap();
         let Some(disk) = Disk::make(kind, dir.path(), 512 * MIB) else { continue };
-        let configuration = configuration_with(dir.path(), "sync_every = \"3600s\"\nsegment = \"1MiB\"");
+        let configuration = configuration_with(
+            dir.path(),
+            "durability = \"written\"\nsync_every = \"3600s\"\nsegment = \"1MiB\"",
+        );
         let mut other_nodes = OtherNodes::new(&configuration, configuration.node("sequencer-1").unwrap());
         let history = History::first(99);
         let mut sequencer = Sequencer::begin(&configuration, &history);

@@ -99,7 +99,7 @@ mod tests {
     const ADDED_VARIANTS: [(&str, u32); 4] =
         [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13), ("OperatorPermission", 5)];
     /// The checksum of the encodings of all messages.
-    const CURRENT: u32 = 3_885_288_617;
+    const CURRENT: u32 = 735_502_720;
 
     /// All types in the messages between nodes.
     fn types() -> Registry {

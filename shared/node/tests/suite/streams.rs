@@ -192,6 +192,8 @@ fn ack(seq: u64) -> Ack {
 fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
     let mut cluster = cluster("");
     cluster.network.key = Some(seal::Key::new([7; 32]));
+    // A synced acknowledgement would keep the frames waiting for the disk.
+    cluster.log.durability = node::configuration::Durability::Written;
     let ([sequencer, logger], outbox) = share_thread(&mut cluster, [Role::Sequencer, Role::Logger]);
     let gateway = cluster.nodes_of(Role::Gateway).next().unwrap();
     let session = cluster.session_names().of(StreamKind::Sequenced, Epoch(1));

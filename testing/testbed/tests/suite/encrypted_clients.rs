@@ -57,6 +57,7 @@ fn start() -> Cluster {
     write("passwords", &names.map(|name| format!("{name} = \"{PASSWORD}\"\n")).concat());
     write("password", PASSWORD);
     let files = "certificate = \"nodes.pem\"\nkey = \"nodes.key\"";
+    let web = "[web]\ngateway_ca = \"ca.pem\"\ngateway_name = \"localhost\"";
     let plan = LocalPlan {
         sequencers: 1,
         engines: 1,
@@ -64,7 +65,7 @@ fn start() -> Cluster {
         supervisors: 1,
         webs: 1,
         sessions: 2,
-        more: format!("[fix]\ncredentials = \"credentials\"\n[fix.tls]\n{files}\n[web.tls]\n{files}"),
+        more: format!("[fix]\ncredentials = \"credentials\"\n[fix.tls]\n{files}\n{web}\n[web.tls]\n{files}"),
         ..LocalPlan::default()
     };
     let path = plan.write(directory.path()).unwrap();

@@ -44,7 +44,9 @@ fn a_hold_stays_open_for_days_while_the_provider_lacks_the_money() {
     market.advance(1);
     market.wait_for("/v1/pay-outs/p-1", "/pay_out_status", "PAID");
     market.wait_for_funds("alice", [0, 0]);
-    assert_eq!((market.funds("clearing-sandbox"), market.provider_list("transfers").len()), ([0, 0], 1));
+    // The nightly reconciliation has booked the fee. What remains is the top-up, which nobody has booked.
+    market.wait_for_funds("clearing-sandbox", [175, 0]);
+    assert_eq!(market.provider_list("transfers").len(), 1);
     market.assert_books_agree();
 }
 

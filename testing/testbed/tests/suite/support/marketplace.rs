@@ -66,8 +66,9 @@ impl Marketplace {
         });
         let (service, provider, wallet) = (free_address(), free_address(), wallets[0].address);
         let metrics = free_address();
+        // With the default time, the hour at which a test runs would decide whether a new day books the provider's fees.
         let settings = format!(
-            "metrics = \"{metrics}\"\nlisten = \"{service}\"\nurl = \"http://{service}\"\ndatabase = \"payments.db\"\nsecrets = \"secrets.toml\"\n\
+            "reconcile_at = \"00:00\"\nmetrics = \"{metrics}\"\nlisten = \"{service}\"\nurl = \"http://{service}\"\ndatabase = \"payments.db\"\nsecrets = \"secrets.toml\"\n\
              [provider]\nname = \"sandbox\"\nurl = \"http://{provider}\"\n[wallet]\nurl = \"http://{wallet}\"\n{settings}"
         );
         std::fs::write(hosts.path("payments.toml"), settings).unwrap();

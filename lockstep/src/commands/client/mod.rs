@@ -9,7 +9,7 @@ pub(crate) use transfer::TransferArgs;
 use anyhow::{Context, anyhow, bail, ensure};
 use client::{Client, Config, Connector, Error, Gateways};
 use node::Configuration;
-use secrets::{GatewayAddress, GatewayRoute, GatewayTrust};
+use secrets::{GatewayRoute, GatewayTrust};
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ struct SessionArgs {
     /// The cluster's configuration, for the gateways' addresses.
     #[arg(long, global = true, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
-    /// A gateway's address, in place of a configuration. Can be repeated.
+    /// A gateway's address, in place of a configuration. With TLS, add --ca. Can be repeated.
     #[arg(long, global = true, value_name = "HOST:PORT")]
     gateway: Vec<String>,
     /// A file with the session's password.
@@ -70,7 +70,7 @@ impl SessionArgs {
             };
             (route.addresses.iter().map(ToString::to_string).collect(), route.trust)
         } else {
-            (self.gateway.clone(), self.trust_in_named_gateways())
+            (self.gateway.clone(), self.ca.clone().map(|authority| GatewayTrust { authority, name: None }))
         };
         let gateways = Gateways::new(addresses);
         if let Some(GatewayTrust { authority, name }) = trust {
@@ -90,19 +90,6 @@ impl SessionArgs {
             );
         }
         Ok(if self.allow_unencrypted { gateways.allow_unencrypted() } else { gateways })
-    }
-
-    /// The addresses of `--gateway` have TLS if the user names an authority, or if a configuration is at hand
-    /// and says so, as it does for the output of `lockstep gateway`.
-    fn trust_in_named_gateways(&self) -> Option<GatewayTrust> {
-        if let Some(authority) = self.ca.clone() {
-            return Some(GatewayTrust { authority, name: None });
-        }
-        // `--gateway` is meant to work without a configuration.
-        let configuration = Configuration::load(&self.config).ok()?;
-        let listeners = GatewayAddress::all(&configuration, true);
-        let has_tls = |address: &String| listeners.iter().any(|listener| listener.to_string() == *address);
-        self.gateway.iter().all(has_tls).then(|| GatewayTrust::of(&configuration, None))
     }
 
     /// Logs on, runs `work` with the id of the request, and logs out.

@@ -93,7 +93,9 @@ fn the_commands_find_tls_and_its_authority_in_the_folder_of_the_cluster() {
     });
     let address = named.unwrap().trim().to_owned();
     let port = address.strip_prefix("localhost:").unwrap();
-    assert!(run(folder, &format!("{order} --gateway {address}")).unwrap().contains("AMZN"));
+    assert!(run(folder, &format!("{order} --gateway {address} --ca ca.pem")).unwrap().contains("AMZN"));
+    run(folder, &format!("order {SESSION} --patience 1 --gateway {address} --allow-unencrypted list"))
+        .unwrap_err();
 
     let load = "load --passwords passwords --seconds 1 --window 500";
     assert!(run(folder, load).unwrap().contains("answers per second"));

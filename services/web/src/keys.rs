@@ -183,7 +183,7 @@ impl ApiKeys {
         for ApiKey { name, session, .. } in self.all() {
             match (before.contains_key(&session.id), self.scopes_of(session.id).is_some()) {
                 (true, false) => {
-                    tracing::warn!(key = name, "the key was removed or changed: its access has ended")
+                    tracing::warn!(key = name, "the key was removed or changed: its access has ended");
                 }
                 (false, true) => tracing::info!(key = name, "the key is back in the file, and works again"),
                 _ => {}

@@ -72,11 +72,11 @@ fn is_operation_accepted(operation: &Operation<'_>, posts_pay_outs: bool) -> boo
             Action::Resolve(resolve) => resolve.action == HoldAction::Void || posts_pay_outs,
             Action::Transfer(transfer) => {
                 let legs = [(transfer.debit, true), (transfer.credit, false)];
-                repairs_payment(operation, transfer.code, legs.into_iter())
+                repairs_payment(operation, transfer.code, &legs.into_iter())
             }
             Action::Legs(body) => {
                 let legs = operation.legs().iter().map(|leg| (leg.account, { leg.amount } < Money(0)));
-                repairs_payment(operation, body.code, legs)
+                repairs_payment(operation, body.code, &legs)
             }
             Action::SetStatus(_)
             | Action::SetBounds(_)
@@ -92,7 +92,7 @@ fn is_operation_accepted(operation: &Operation<'_>, posts_pay_outs: bool) -> boo
 fn repairs_payment(
     operation: &Operation<'_>,
     code: u16,
-    legs: impl Iterator<Item = (AccountName, bool)> + Clone,
+    legs: &(impl Iterator<Item = (AccountName, bool)> + Clone),
 ) -> bool {
     let side =
         |debited| legs.clone().filter(move |(_, is_debit)| *is_debit == debited).map(|(account, _)| account);

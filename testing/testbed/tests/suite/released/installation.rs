@@ -180,7 +180,7 @@ pub(super) fn address_in(setting: &toml::Value) -> Option<SocketAddrV4> {
 fn move_addresses(value: &mut toml::Value, moved: &mut BTreeMap<SocketAddrV4, SocketAddrV4>) {
     match (address_in(value), value) {
         (_, toml::Value::Table(table)) => {
-            table.iter_mut().for_each(|(_, value)| move_addresses(value, moved))
+            table.iter_mut().for_each(|(_, value)| move_addresses(value, moved));
         }
         (_, toml::Value::Array(array)) => array.iter_mut().for_each(|value| move_addresses(value, moved)),
         (Some(old), toml::Value::String(text)) => {

@@ -1,7 +1,7 @@
-//! The exception to [`cleartext`](crate::cleartext): hosts that the operator reaches over a private link, and
-//! to which secrets may therefore go unencrypted.
+//! Hosts to which secrets may be sent without TLS, because the operator has declared the link private. For any
+//! other host beyond loopback, [`cleartext`](crate::cleartext) forbids that.
 //!
-//! The list is an environment variable. The previous release rejects unknown keys and options, so a setting
+//! The list is an environment variable. Release 0.6.0 rejects unknown keys and options, so a setting
 //! in a file or on the command line would prevent a rollback.
 
 use crate::cleartext::is_safe_for_secrets;

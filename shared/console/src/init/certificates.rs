@@ -129,7 +129,8 @@ fn trust_section() -> String {
     format!("\n[web]\ngateway_ca = \"{AUTHORITY}\"\ngateway_name = \"{GATEWAY_NAME}\"\n")
 }
 
-/// Writes all [`FILES`]. The certificate names the nodes' hosts and `names`.
+/// Creates a certificate authority and one certificate for all nodes, and writes both with their keys. The
+/// certificate is valid for the nodes' hosts and for `names`.
 pub(super) fn create(
     configuration: &Configuration,
     place: &AuthorityArgs,

@@ -16,7 +16,8 @@ impl InstructionClient {
                 break leading.parent.seq.next();
             }
         };
-        // A supplement follows its status, so it is current once a further status has arrived.
+        // The leader reports a closure in a separate message after each status. Wait for a second status, so that
+        // the message which followed the first has arrived too.
         let mut first_report = None;
         loop {
             self.receive("the status of the leading sequencer", &mut |_| {})?;

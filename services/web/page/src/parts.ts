@@ -29,14 +29,37 @@ export function table(titles: string[], rows: Child[][], ifEmpty: string): HTMLE
   return make('table', {}, make('thead', {}, make('tr', {}, ...head)), make('tbody', {}, ...body));
 }
 
+/** Each node as it was drawn, without its children. Others, such as password managers, add attributes to the node on the page. */
+const drawn = new WeakMap<Node, Node>();
+
+function remember(node: Node): Node {
+  drawn.set(node, node.cloneNode());
+  node.childNodes.forEach(remember);
+  return node;
+}
+
+const isSame = (there: Node, wanted: Node | undefined) => !!wanted && wanted.cloneNode().isEqualNode(drawn.get(there) ?? null);
+
+/** Gives the labelled child that has the focus its new position by removing or adding others, since a node that is moved loses the focus. */
+function alignFocus(parent: Element, wanted: Node[]) {
+  const focused = [...parent.children].find((child) => child.hasAttribute('aria-label') && child.contains(document.activeElement));
+  if (!focused) return;
+  const children = [...parent.childNodes];
+  const [from, to] = [children.indexOf(focused), wanted.findIndex((node) => isSame(focused, node))];
+  if (to < 0 || isSame(focused, wanted[from])) return;
+  for (const surplus of children.slice(to, from)) surplus.remove();
+  focused.before(...wanted.slice(from, to).map(() => ''));
+}
+
 /** Changes only what differs, so that a refresh loses no click, focus, selection or typed text. */
 export function patch(parent: Element, wanted: Node[]) {
+  alignFocus(parent, wanted);
   wanted.forEach((node, at) => {
     const there = parent.childNodes[at];
     if (!there) {
-      parent.append(node);
-    } else if (!there.cloneNode().isEqualNode(node.cloneNode())) {
-      there.replaceWith(node);
+      parent.append(remember(node));
+    } else if (!isSame(there, node)) {
+      there.replaceWith(remember(node));
     } else if (there instanceof HTMLElement && node instanceof HTMLElement) {
       there.onclick = node.onclick;
       patch(there, [...node.childNodes]);

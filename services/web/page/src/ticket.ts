@@ -122,9 +122,10 @@ export class Ticket {
     this.draw();
   }
 
-  /** The account has changed. */
+  /** The account or the instruments have changed. */
   update() {
-    this.form.hidden = !this.account.isSignedIn;
+    // The first instrument would erase what was typed before it.
+    this.form.hidden = !this.account.isSignedIn || !this.instrument;
     find('#login').hidden = this.account.isSignedIn;
     void this.previews.refresh();
     this.draw();

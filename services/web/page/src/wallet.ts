@@ -52,6 +52,11 @@ function balanceLine({ available, withheld, currency }: Balance): HTMLElement {
   return make('div', {}, exactMoney(available, currency), held);
 }
 
+/** The user may have begun the next entry while the request was under way. */
+function clearUnlessChanged(field: HTMLInputElement, sent: string) {
+  if (field.value.trim() === sent) field.value = '';
+}
+
 export class Wallet {
   private accounts: WalletAccount[] = [];
   private changes: Posting[] = [];
@@ -184,7 +189,7 @@ export class Wallet {
         return `${exactMoney(body.amount, body.currency)} sent to ${body.to_account}.`;
       }),
     );
-    if (sent) (this.transfer.elements.namedItem('amount') as HTMLInputElement).value = '';
+    if (sent) clearUnlessChanged(this.transfer.elements.namedItem('amount') as HTMLInputElement, text('amount'));
   }
 
   private async add() {
@@ -194,7 +199,7 @@ export class Wallet {
       await client().openWalletAccount({ account });
       return `${account} is open.`;
     });
-    if (opened) field.value = '';
+    if (opened) clearUnlessChanged(field, account);
     await this.load();
   }
 

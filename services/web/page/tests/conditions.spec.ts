@@ -46,14 +46,18 @@ test('both kinds of order are placed, changed, triggered and cancelled', async (
   await expect(rows.filter({ hasText: /940\.00.*filled/ })).toHaveText([/trailing 10 %/, /stop-loss triggered/]);
 
   // All that can be spent: a buy reserves funds at its highest price, and a trailing buy at its first stop price.
+  const spendable = page.locator('#holdings dd').first();
   await page.getByRole('radio', { name: 'Buy', exact: true }).check();
   for (const [type, fields, answer] of [['Limit', { Price: '900', 'Buy anyway from': '1000' }, /buys anyway from 1,?000.00/], ['Stop', { 'Or trail by %': '5' }, /waits for/]] as const) {
     await page.getByRole('radio', { name: type, exact: true }).check();
     for (const [label, value] of Object.entries(fields)) await ticket.getByLabel(label, { exact: true }).fill(value);
     if (type === 'Stop') await expect(page.locator('#place')).toContainText('trailing by 5 %, now from 987.00');
+    // The page learns the holdings after the orders.
+    await expect(spendable).toHaveText('100,187.62 USD');
     await page.getByRole('button', { name: '100 %' }).click();
     await page.locator('#place').click();
     await expect(page.locator('#answer')).toHaveText(answer);
+    await expect(spendable).not.toHaveText('100,187.62 USD');
     await page.locator('#cancel-all').click();
     await expect(page.locator('#cancel-all')).toBeHidden();
   }

@@ -113,14 +113,17 @@ test('the live mark follows the age of the data, though the connection stays ope
   await expect(page.locator('#place')).toBeEnabled();
 });
 
-test('when the web node is killed, no order can be sent until the data is live again', async ({ page }) => {
+test('when the web node is killed, no order can be sent until the data is live again', async ({ page, context }) => {
   const price = await restingPrice(page, 2);
   await buy(page, { type: 'Limit', price, quantity: '6' });
   await expect(answer(page)).toHaveText('It rests in the book.');
   const { 'web-1': web } = await processes(page);
+  // The demo starts the node again within seconds. The page must not reach it before a slow test has looked.
+  await context.setOffline(true);
   process.kill(web!, 'SIGKILL');
   await expect(page.locator('#connection')).toHaveText(/^no data for \d+ s$/);
   await expect(page.locator('#place')).toBeDisabled();
+  await context.setOffline(false);
   await expect(page.locator('#connection')).toHaveText('live');
   await expect(openOrders(page).filter({ hasText: 'Buy 6 AMZN' })).toContainText(price);
   await buy(page, { type: 'Market', quantity: '1' });
@@ -133,19 +136,20 @@ test('when the hot engine is killed, another one takes over and orders are answe
   const hot = page.locator('#nodes .node', { has: page.locator('.part', { hasText: /^hot$/ }) });
   await expect(hot).toHaveCount(1);
   // The demo starts the engine again within seconds, which a slow browser can miss: the page records what it has shown.
-  await page.locator('#health').evaluate((health) => {
+  await page.locator('#health, #killed').evaluateAll((parts) => {
     const shown: string[] = [];
     Object.assign(window, { shown });
-    new MutationObserver(() => shown.push(health.textContent ?? '')).observe(health, { childList: true, characterData: true, subtree: true });
+    for (const part of parts) new MutationObserver(() => shown.push(part.textContent ?? '')).observe(part, { childList: true, characterData: true, subtree: true });
   });
+  const shown = () => page.evaluate(() => (window as { shown?: string[] }).shown!.join('\n'));
   await page.getByRole('button', { name: 'Kill the hot engine' }).click();
-  await expect(page.locator('#killed')).toHaveText(/^engine-\d was killed/);
-  const killed = (await page.locator('#killed').textContent())!.split(' ')[0]!;
+  await expect.poll(shown).toMatch(/^engine-\d was killed/m);
+  const [, killed] = /^(engine-\d) was killed/m.exec(await shown())!;
   await buy(page, { type: 'Market', quantity: '2' });
   await expect(answer(page)).toHaveText(/^2 filled/);
-  await expect.poll(() => page.evaluate(() => (window as { shown?: string[] }).shown?.join('\n'))).toContain(`${killed} is missing`);
+  await expect.poll(shown).toContain(`${killed} is missing`);
   await expect(hot).toHaveCount(1);
-  await expect(hot).not.toContainText(killed);
+  await expect(hot).not.toContainText(killed!);
   await expect(page.locator('#happenings')).toContainText('is the hot engine');
   await expect(page.locator('#health')).toHaveText(/all \d+ nodes work\.$/);
 });

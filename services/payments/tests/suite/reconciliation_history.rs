@@ -60,6 +60,27 @@ fn a_line_settles_the_page_that_was_paid() {
 }
 
 #[test]
+fn a_request_that_has_waited_is_overdue_only_after_it_was_sent() {
+    with_each_database(|address| {
+        let mut books = Books::open(address);
+        books.sell(1, 2, 10_000, "EUR");
+        books.refund(1, 1, 2, 1000, "re_1");
+        let (asked, sent) = ("2026-03-02T09:00:00.000Z", "2026-03-20T09:00:00.000Z");
+        books.run(&format!(
+            "UPDATE refund SET sent_at = '{sent}';
+             INSERT INTO pay_out (pay_out_id, account, amount, currency, destination, pay_out_status, is_returned, is_refused, refused_returns,
+              provider_state, is_unknown, provider_token, sends, sent_at, asked_since, polls, created_at, failures, leased_until)
+              VALUES ('p-1', 'alice', '40.00', 'EUR', 'acct_1', 'PAID', FALSE, FALSE, 0,
+              'PAID', FALSE, 'tr_1', 1, '{sent}', '{asked}', 0, '{asked}', 0, '{asked}')"
+        ));
+        let charge = stripe(&[transaction(2, "charge", "ch_1", 10_000, 0)]);
+        assert_eq!(books.read(&[charge, later_report(19)]).mismatches, []);
+        assert_eq!(books.read(&[later_report(24)]).mismatches, []);
+        assert_eq!(open_classes(&books.read(&[later_report(25)])), [Class::MissingInFile; 2]);
+    });
+}
+
+#[test]
 fn later_files_close_what_they_explain() {
     with_each_database(|address| {
         let mut books = Books::open(address);

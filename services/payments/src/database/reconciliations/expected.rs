@@ -46,6 +46,10 @@ fn is_set(row: &Row, column: &str) -> Result<bool, DatabaseError> {
     Ok(row.get::<Option<String>>(column)?.is_some())
 }
 
+fn sent_on(row: &Row) -> Result<Option<jiff::civil::Date>, DatabaseError> {
+    Ok(row.get::<Option<Time>>("sent_at")?.map(Time::date))
+}
+
 /// Collects the space-separated ids in `columns`.
 fn ids_in(row: &Row, columns: &[&str]) -> Result<Vec<String>, DatabaseError> {
     let mut ids = Vec::new();
@@ -114,6 +118,7 @@ fn charges(
                 fee: None,
                 in_balance: None,
                 date: row.get::<Time>("requested_at")?.date(),
+                sent_on: None,
                 references: ids_in(
                     row,
                     &["checkout_id", "provider_token", "provider_payment", "charges", "older_charges"],
@@ -129,7 +134,7 @@ fn charges(
 /// the provider's dashboard is stored as one row per order. Those rows are summed and treated as one refund,
 /// with the first row's number.
 fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
-    let sql = "SELECT r.checkout_id, r.refund_number, r.refund_state, r.provider_token, r.created_at, s.provider_payment,
+    let sql = "SELECT r.checkout_id, r.refund_number, r.refund_state, r.provider_token, r.created_at, r.sent_at, s.provider_payment,
                (SELECT string_agg(charge_id, ' ') FROM charge_attempt c WHERE c.provider_payment = s.provider_payment AND c.is_accepted) AS charges,
                (SELECT currency FROM payment_event p WHERE p.checkout_id = r.checkout_id) AS currency,
                COALESCE((SELECT string_agg(amount, ' ') FROM refund x WHERE x.checkout_id = r.checkout_id AND x.provider_token = r.provider_token),
@@ -159,6 +164,7 @@ fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<()
                 fee: None,
                 in_balance: None,
                 date: row.get::<Time>("created_at")?.date(),
+                sent_on: sent_on(row)?,
                 references: ids_in(row, &["checkout_id", "provider_token", "provider_payment", "charges"])?,
                 // Expect the refund in the statements as soon as it has the provider's id, because the
                 // provider takes the money when it accepts the refund.
@@ -181,7 +187,7 @@ fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<()
 }
 
 fn pay_outs(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
-    let sql = "SELECT pay_out_id, amount, currency, created_at, provider_token, provider_state,
+    let sql = "SELECT pay_out_id, amount, currency, created_at, sent_at, provider_token, provider_state,
                (SELECT settled_at FROM settled_entry WHERE entry_id = 'pay-out/' || pay_out_id) AS settled_at,
                (SELECT settled_at FROM settled_entry WHERE entry_id = 'returned-pay-out/' || pay_out_id) AS return_settled_at
                FROM pay_out WHERE pay_out_id > $1 AND provider_token IS NOT NULL ORDER BY pay_out_id LIMIT $2";
@@ -198,6 +204,7 @@ fn pay_outs(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(
             fee: None,
             in_balance: None,
             date: row.get::<Time>("created_at")?.date(),
+            sent_on: sent_on(row)?,
             references: ids_in(row, &["pay_out_id", "provider_token"])?,
             state: state(is_set(row, "settled_at")?, true),
         };
@@ -214,7 +221,7 @@ fn pay_outs(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(
 }
 
 fn reversals(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
-    let sql = "SELECT r.pay_out_id, r.reversal_name, r.amount, p.currency, r.created_at, r.provider_token, p.provider_token AS transfer,
+    let sql = "SELECT r.pay_out_id, r.reversal_name, r.amount, p.currency, r.created_at, r.sent_at, r.provider_token, p.provider_token AS transfer,
                (SELECT settled_at FROM settled_entry WHERE entry_id = 'reversed-pay-out/' || r.pay_out_id || '/' || r.reversal_name) AS settled_at
                FROM reversal r JOIN pay_out p ON p.pay_out_id = r.pay_out_id
                WHERE (r.pay_out_id, r.reversal_name) > ($1, $2) AND (r.provider_token IS NOT NULL OR r.reversal_state <> 'FAILED')
@@ -232,6 +239,7 @@ fn reversals(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<
             fee: None,
             in_balance: None,
             date: row.get::<Time>("created_at")?.date(),
+            sent_on: sent_on(row)?,
             references: ids_in(row, &["pay_out_id", "provider_token", "transfer"])?,
             state: state(is_set(row, "settled_at")?, is_set(row, "provider_token")?),
         });
@@ -276,6 +284,7 @@ fn disputes(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(
             fee: row.get::<Option<Amount>>("fee")?.filter(|_| position == 0),
             in_balance: row.get::<Option<Amount>>("balance_amount")?.zip(row.get("balance_currency")?),
             date: row.get::<Time>("created_at")?.date(),
+            sent_on: None,
             references: ids_in(row, &["dispute_id", "provider_payment", "checkout_id", "charges"])?,
             state: state(is_set(row, "settled_at")?, is_set(row, "returned")?),
         };

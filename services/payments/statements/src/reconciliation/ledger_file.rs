@@ -63,6 +63,7 @@ pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Entry>, S
             currency,
             fee: if has_fee { Some(row.amount(fee, currency, conventions)?) } else { None },
             date: row.date(date, conventions)?,
+            sent_on: None,
             references: row.reference(references)?.split_whitespace().map(str::to_owned).collect(),
             state: EntryState::Booked,
         })

@@ -355,7 +355,8 @@ impl<'a> Matcher<'a, '_> {
     /// Reports booked ledger entries that are still missing from the statements after the grace period.
     fn check_entries(&mut self) {
         for entry in self.ledger.unclaimed() {
-            let overdue = self.last_day_after_grace(entry, entry.date).map(|last| Mismatch {
+            let since = entry.sent_on.unwrap_or(entry.date);
+            let overdue = self.last_day_after_grace(entry, since).map(|last| Mismatch {
                 class: Class::MissingInFile,
                 disposition: Disposition::Finance,
                 statement: self
@@ -371,8 +372,8 @@ impl<'a> Matcher<'a, '_> {
                 in_ledger: Some(entry.amount),
                 in_file: None,
                 explanation: format!(
-                    "the ledger has {} since {}, and the files up to {last} do not: ask the provider",
-                    entry.id, entry.date
+                    "the ledger has {} since {since}, and the files up to {last} do not: ask the provider",
+                    entry.id
                 ),
             });
             self.findings.of_unreported_entry(&entry.id, overdue);

@@ -68,6 +68,8 @@ pub struct Entry {
     pub in_balance: Option<(Amount, Currency)>,
     /// The day.
     pub date: Date,
+    /// The day of the latest request to the provider, if there was one. A request can wait long for funds.
+    pub sent_on: Option<Date>,
     /// Ids other than `id` by which a statement may refer to this entry.
     pub references: Vec<String>,
     /// The entry's reconciliation status.

@@ -61,10 +61,6 @@ pub use level::Level;
 pub use store::OrderStore;
 pub use trailing::TrailingStops;
 
-/// The former name of [`OrderStore`].
-#[deprecated(note = "renamed to `OrderStore`")]
-pub type Shelf<T> = OrderStore<T>;
-
 /// Keys lie in `-KEY_LIMIT..KEY_LIMIT`.
 pub const KEY_LIMIT: i64 = 1 << 42;
 

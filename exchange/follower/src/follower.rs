@@ -179,13 +179,6 @@ impl Follower {
         self.position
     }
 
-    /// The former name of [`Follower::position`].
-    #[deprecated(note = "renamed to `position`")]
-    #[must_use]
-    pub fn place(&self) -> EventPosition {
-        self.position
-    }
-
     /// Whether the follower has applied all of the connected logger's events. Use this to detect catching up
     /// under steady load, when [`Received::Quiet`] is never returned.
     #[must_use]
@@ -304,15 +297,6 @@ impl Follower {
             rest = behind;
         }
         Ok(Received::Events(position.outbound.0 - before))
-    }
-
-    /// The former name of [`Follower::receive`].
-    ///
-    /// # Errors
-    /// See [`Follower::receive`].
-    #[deprecated(note = "renamed to `receive`")]
-    pub fn hear<V: View>(&mut self, view: &mut V) -> Result<Received, FollowError<V::Error>> {
-        self.receive(view)
     }
 
     /// Tries to connect to the next logger, and backs off once all loggers have failed.

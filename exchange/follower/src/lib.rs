@@ -73,14 +73,3 @@ pub use follower::{EventPosition, FollowError, Follower, Received, View};
 pub use history_check::{NotInHistory, check_history};
 pub use progress::{MAX_STALENESS, Progress};
 pub use scrubbing::{replay, start_scrubber};
-
-#[doc(hidden)]
-pub use crate::node::FollowerNode as Station;
-
-/// The former name of [`EventPosition`].
-#[deprecated(note = "renamed to `EventPosition`")]
-pub type Place = EventPosition;
-
-/// The former name of [`Received`].
-#[deprecated(note = "renamed to `Received`")]
-pub type Heard = Received;

@@ -156,13 +156,6 @@ impl Progress {
         self.lock().position
     }
 
-    /// The former name of [`Progress::position`].
-    #[deprecated(note = "renamed to `position`")]
-    #[must_use]
-    pub fn place(&self) -> EventPosition {
-        self.position()
-    }
-
     /// The number of applied events since the start.
     #[must_use]
     pub fn events(&self) -> u64 {

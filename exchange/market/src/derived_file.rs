@@ -81,22 +81,6 @@ impl DerivedFile {
         self.verified
     }
 
-    /// The former name of [`DerivedFile::append`].
-    ///
-    /// # Errors
-    /// See [`DerivedFile::append`].
-    #[deprecated(note = "renamed to `append`")]
-    pub fn go_on(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.append(bytes)
-    }
-
-    /// The former name of [`DerivedFile::verified_len`].
-    #[deprecated(note = "renamed to `verified_len`")]
-    #[must_use]
-    pub fn right(&self) -> u64 {
-        self.verified_len()
-    }
-
     /// Reads verified bytes from an offset on.
     ///
     /// # Errors

@@ -24,23 +24,3 @@ pub use candles::{Candle, Candles, ClosedCandle, Resolution};
 pub use derived_file::DerivedFile;
 pub use market::{Change, Depth, Limits, Market, removed_contract};
 pub use trades::{RecentTrades, Trade, TradeStatus};
-
-/// The former name of [`CandleStore`].
-#[deprecated(note = "renamed to `CandleStore`")]
-pub type Album = CandleStore;
-
-/// The former name of [`DerivedFile`].
-#[deprecated(note = "renamed to `DerivedFile`")]
-pub type Derived = DerivedFile;
-
-/// The former name of [`ClosedCandle`].
-#[deprecated(note = "renamed to `ClosedCandle`")]
-pub type Closed = ClosedCandle;
-
-/// The former name of [`TradeStatus`].
-#[deprecated(note = "renamed to `TradeStatus`")]
-pub type Standing = TradeStatus;
-
-/// The former name of [`RecentTrades`].
-#[deprecated(note = "renamed to `RecentTrades`")]
-pub type Tape = RecentTrades;

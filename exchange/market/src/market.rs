@@ -150,13 +150,6 @@ impl Market {
         &self.trades
     }
 
-    /// The former name of [`Market::recent_trades`].
-    #[deprecated(note = "renamed to `recent_trades`")]
-    #[must_use]
-    pub fn tape(&self) -> &RecentTrades {
-        &self.trades
-    }
-
     /// The latest candles.
     #[must_use]
     pub fn candles(&self) -> &Candles {

@@ -64,25 +64,6 @@ pub use rulebook::{OrderQueue, keeps_priority};
 pub use transfers::{TransferDetails, TransferTracker};
 pub use value_dates::ValueDateTracker;
 
-/// The former name of [`OrderQueue`].
-#[deprecated(note = "renamed to `OrderQueue`")]
-pub type Place = OrderQueue;
-
-/// The former name of [`TrackedOrder`].
-#[deprecated(note = "renamed to `TrackedOrder`")]
-pub type Known = TrackedOrder;
-
-/// The former name of [`RestingOrder`].
-#[deprecated(note = "renamed to `RestingOrder`")]
-pub type Resting = RestingOrder;
-
-/// The former name of [`keeps_priority`].
-#[deprecated(note = "renamed to `keeps_priority`")]
-#[must_use]
-pub fn keeps_place(place: OrderQueue, was: &wire::terms::Terms, is: &wire::terms::Terms) -> bool {
-    keeps_priority(place, was, is)
-}
-
 /// The capacities of a view, which are all allocated up front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {

@@ -156,7 +156,3 @@ fn find_up_to(
     }
     Ok(found)
 }
-
-/// The former name of [`ReportRange`].
-#[deprecated(note = "renamed to `ReportRange`")]
-pub type Reports = ReportRange;

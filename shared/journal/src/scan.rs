@@ -357,7 +357,3 @@ fn check_header(reader: &SegmentReader, expected: Expected) -> Result<(), Journa
         _ => Ok(()),
     }
 }
-
-/// The former name of [`ScannedRecord`].
-#[deprecated(note = "renamed to `ScannedRecord`")]
-pub type Seen<'a> = ScannedRecord<'a>;

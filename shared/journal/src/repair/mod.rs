@@ -11,8 +11,6 @@ mod salvage;
 
 pub use patch::{Patch, plan};
 pub use range::{DamagedRange, Rebuilt, RecordSource, Records};
-#[allow(deprecated, reason = "the released function stays usable")]
-pub use salvage::intact_records;
 pub use salvage::{DirectorySource, intact_messages, salvage};
 
 use crate::JournalError;

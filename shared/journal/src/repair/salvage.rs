@@ -25,12 +25,6 @@ pub fn intact_messages(bytes: &[u8]) -> impl Iterator<Item = (u64, Vec<u8>)> {
     })
 }
 
-/// Like [`intact_messages`], but borrows from `bytes`, and therefore has to skip packed records.
-#[deprecated(note = "skips the packed records of journals since rules version 9; use `intact_messages`")]
-pub fn intact_records(bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
-    stored_records(bytes).filter(|(_, record)| !packing::is_packed(record))
-}
-
 /// Like [`intact_messages`], but yields the records as they are stored.
 pub(super) fn stored_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
     let mut buffer = Vec::new();

@@ -109,8 +109,6 @@ pub struct Follower {
     admitted_in: Epoch,
     /// The value of `admitted_in` for the last connection that was verified.
     verified_in: Epoch,
-    /// Whether a logger has had fewer events than this follower since a connection was last verified.
-    has_met_shorter_journal: bool,
     /// The number of consecutive failed connection attempts.
     failures: u32,
     /// How many loggers, in the current pass over all of them, have said that they already deleted the next
@@ -133,7 +131,6 @@ impl Follower {
             surveyor: Surveyor::new(&loggers, Evidence::NoLaterEpoch),
             admitted_in: Epoch(0),
             verified_in: Epoch(0),
-            has_met_shorter_journal: false,
             loggers,
             next_logger: 0,
             position,
@@ -199,11 +196,6 @@ impl Follower {
         self.is_verified
     }
 
-    /// Whether the follower has more events than a logger, and the loggers' release cannot tell why.
-    pub(crate) fn is_beyond_earlier_release(&self) -> bool {
-        self.has_met_shorter_journal && self.surveyor.abstains()
-    }
-
     pub(crate) fn surveyor(&self) -> &Surveyor {
         &self.surveyor
     }
@@ -234,9 +226,8 @@ impl Follower {
         }
         let received = self.receive_piece(view)?;
         if self.events.is_some() && self.is_verified {
-            (self.verified_in, self.has_met_shorter_journal) = (self.admitted_in, false);
+            self.verified_in = self.admitted_in;
         }
-        self.has_met_shorter_journal |= received == Received::Quiet && !self.is_verified;
         Ok(received)
     }
 
@@ -312,7 +303,6 @@ impl Follower {
             }
             Err(error) => error,
         };
-        self.has_met_shorter_journal |= matches!(error, ConnectError::Client(ClientError::EventsEnd { .. }));
         if let ConnectError::Client(ClientError::EventsBegin { first, .. }) = error {
             self.gone = (self.gone.0 + 1, self.gone.1.min(first));
             if self.gone.0 == self.loggers.len() {
@@ -436,7 +426,7 @@ impl EventPosition {
     /// A compact event holds several transfers, and may be applied as one part per transfer, all with the
     /// same event number. To give each part its own position, the number of parts still to come is XORed into
     /// the position's hash. A program can then resume between two parts, and this type, whose layout is
-    /// released, needs no extra field.
+    /// stored, needs no extra field.
     #[must_use]
     pub fn of(event: &Event<'_>) -> Self {
         let (header, mut cause) = (event.header(), event.cause());

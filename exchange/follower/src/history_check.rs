@@ -3,24 +3,17 @@
 use crate::{EventPosition, FollowError, Follower, View};
 use node::{Started, health};
 use std::convert::Infallible;
-use wire::{Event, Nanos, Position};
+use wire::{Event, Position};
 
 /// The subject of the problem that a node reports while it is ahead of the log.
 const AHEAD: &str = "ahead";
-/// Loggers of an earlier release cannot prove another history. A position counts as foreign once it has been
-/// beyond their journals for this long.
-const EARLIER_RELEASE_PATIENCE: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// Why a position is not known to belong to the cluster's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum NotInHistory {
     /// The cluster has another history, with this command in the position's place.
     #[error("it is of another history: the exchange has frame {0} in its place")]
     Other(Position),
-    /// Loggers of an earlier release have fewer events.
-    #[error("the loggers have fewer events")]
-    Beyond,
     /// Retention has removed the event.
     #[error("no logger has its last event any more, so its history cannot be compared")]
     Removed,
@@ -34,7 +27,7 @@ pub enum NotInHistory {
 /// # Errors
 /// The position is not in the cluster's history, or that cannot be decided.
 pub fn check_history(started: &Started, position: EventPosition) -> Result<(), NotInHistory> {
-    let (mut follower, mut beyond_since) = (Follower::of_node(started, position), None);
+    let mut follower = Follower::of_node(started, position);
     let mut ahead = AheadReport::default();
     while position.outbound.0 > 0 && !follower.is_verified() {
         if started.shutdown.requested() {
@@ -45,11 +38,6 @@ pub fn check_history(started: &Started, position: EventPosition) -> Result<(), N
             Err(FollowError::Lost { found, .. }) => return Err(NotInHistory::Other(found)),
             Err(FollowError::Gone { .. }) => return Err(NotInHistory::Removed),
             Err(FollowError::View { source, .. }) => match source {},
-        }
-        let now = started.clock.now();
-        beyond_since = beyond_since.or(Some(now)).filter(|_| follower.is_beyond_earlier_release());
-        if beyond_since.is_some_and(|since| now.since(since) >= EARLIER_RELEASE_PATIENCE) {
-            return Err(NotInHistory::Beyond);
         }
     }
     Ok(())

@@ -2,8 +2,7 @@
 //!
 //! A follower's state counts as up to date only if all of these hold, by this process's clock:
 //!
-//! - A majority of the voting loggers has recently confirmed it ([`archive::Survey`]). Loggers of release 0.5.0
-//!   and earlier cannot do that, so the other two conditions are all that holds beside them.
+//! - A majority of the voting loggers has recently confirmed it ([`archive::Survey`]).
 //! - The follower has recently read to the end of the event journal of the logger that it follows.
 //! - No event that any logger has reported has stayed unapplied for too long. This condition catches a
 //!   follower whose own logger lags.

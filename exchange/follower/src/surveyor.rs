@@ -2,7 +2,7 @@
 //! logger delays no other's answers.
 
 use crate::{EventPosition, MAX_STALENESS};
-use archive::{Contradiction, EventId, Evidence, Hangup, LoggerAnswer, Objection, StateClient, Survey};
+use archive::{Contradiction, EventId, Evidence, Hangup, Objection, StateClient, Survey};
 use node::Clock;
 use seal::Peer;
 use std::collections::BTreeMap;
@@ -14,8 +14,6 @@ use wire::{Epoch, Nanos};
 
 /// How often each logger is asked for its state.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// The interval for a logger of an earlier release, which needs new connections for each answer.
-const EARLIER_RELEASE_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a follower that is about to connect waits for the loggers' answers.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -119,7 +117,7 @@ impl Surveyor {
     /// How long ago the follower was last known to have all committed events.
     pub(crate) fn staleness(&self) -> Option<Nanos> {
         let now = self.0.clock.now();
-        self.lock().survey.current_as_of(now).map(|at| now.since(at))
+        self.lock().survey.current_as_of().map(|at| now.since(at))
     }
 
     /// See [`Survey::contradiction`].
@@ -130,11 +128,6 @@ impl Surveyor {
     /// See [`Survey::is_ahead`].
     pub(crate) fn is_ahead(&self) -> bool {
         self.lock().survey.is_ahead(self.0.clock.now())
-    }
-
-    /// See [`Survey::abstains`].
-    pub(crate) fn abstains(&self) -> bool {
-        self.lock().survey.abstains(self.0.clock.now())
     }
 }
 
@@ -156,7 +149,6 @@ fn poll(shared: &Weak<Shared>, logger: Peer) {
         let asked_at = clock.now();
         let answer =
             client.ask().inspect_err(|error| tracing::debug!(%error, "a logger does not tell its state"));
-        let is_earlier = matches!(answer, Ok((LoggerAnswer::EarlierRelease, _)));
         let Some(surveyor) = shared.upgrade().map(Surveyor) else { return };
         let (mut state, now) = (surveyor.lock(), clock.now());
         if let Some(polled) = state.loggers.get_mut(&logger.address) {
@@ -169,6 +161,6 @@ fn poll(shared: &Weak<Shared>, logger: Peer) {
         drop(state);
         surveyor.0.has_answer.notify_all();
         drop(surveyor);
-        std::thread::park_timeout(if is_earlier { EARLIER_RELEASE_INTERVAL } else { INTERVAL });
+        std::thread::park_timeout(INTERVAL);
     }
 }

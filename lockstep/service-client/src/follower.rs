@@ -24,8 +24,7 @@ pub struct Publication {
 pub struct Cursor {
     /// The number of the next publication.
     pub next: u64,
-    /// The log's chain hash at the publication before `next`. It is 0 if unknown, for example because
-    /// gateways of release 0.3.0 do not send it.
+    /// The log's chain hash at the publication before `next`. It is 0 if unknown.
     pub history: u64,
 }
 
@@ -99,13 +98,8 @@ impl ClientCore for Follower {
                 Ok(None) => return,
                 Ok(Some((head, body))) => match head.kind {
                     Kind::LoggedOn => {}
-                    Kind::Following if head.number > self.end.next => {
+                    Kind::Following if head.number >= self.end.next => {
                         self.end = Cursor { next: head.number, history: head.token };
-                    }
-                    Kind::Following if head.number == self.end.next => {
-                        // Gateways of release 0.3.0 send no chain hash. Keep the known hash in that case.
-                        let history = if head.token == 0 { self.end.history } else { head.token };
-                        self.end = Cursor { next: head.number, history };
                     }
                     Kind::Publication if head.number == self.end.next => {
                         let publication = Publication { number: head.number, body: body.to_vec() };

@@ -1,14 +1,11 @@
 //! Executes the steps of a transfer (credit, cancel, post and void) between clusters that do not track each
-//! other's log position, using only endpoints that every release's web nodes provide
-//! (docs/reference/wallet.md). These steps are idempotent, but are not fenced against lost history.
+//! other's log position, using the wallet's ordinary endpoints (docs/reference/wallet.md). These steps are
+//! idempotent, but are not fenced against lost history.
 
 use crate::http::{HttpRequest, Response};
 use serde_json::{Value, json};
-use transit::{
-    Amount, Entry, EntryKind, Instruction, Listed, Listing, Outcome, PAGE_LEN, PartnerListing, Poll,
-    Remittance, Step,
-};
-use wire::{AccountName, ClOrdId, CurrencyCode, ParticipantId};
+use transit::{Amount, Entry, EntryKind, Instruction, Outcome, Step};
+use wire::{AccountName, ClOrdId};
 
 /// Builds the HTTP request for a credit, cancel, post or void. Returns `None` for any other step, since those
 /// exist only with fencing.
@@ -53,8 +50,7 @@ pub(crate) fn bulk_request(entries: Vec<Value>) -> HttpRequest {
 }
 
 /// Splits a bulk response into one response per request. Returns `None` if the requests must be resent
-/// individually: older web nodes have no bulk endpoint, and an API key with a low rate limit may send only
-/// small batches.
+/// individually, as when the batch is too large for the API key's rate limit.
 pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<Response>> {
     if matches!(response.status, 401 | 429 | 500..) {
         return Some(vec![response; requests]);
@@ -138,76 +134,10 @@ fn cancelled(via: AccountName, credit_id: ClOrdId, body: &Value) -> Option<Outco
     }
 }
 
-/// The lowest pagination cursor among the partner clusters in a poll. Older web nodes keep a single list of
-/// open transfers for all partners, so reading must start at the lowest cursor.
-fn first_listed(poll: &Poll) -> Option<u64> {
-    poll.partners.iter().filter_map(|partner| partner.after).min()
-}
-
-/// Builds the request that replaces a poll on older web nodes, which lack the poll endpoint.
-pub(crate) fn list_request(poll: &Poll) -> HttpRequest {
-    let (after, limit) = first_listed(poll).map_or((0, 1), |after| (after, PAGE_LEN));
-    HttpRequest {
-        method: "GET",
-        path: format!("/v1/wallet/sent?after={after}&limit={limit}"),
-        body: Value::Null,
-    }
-}
-
-/// Removes the backslashes with which older web nodes escape quotes and backslashes.
-fn unescaped(value: &Value) -> Option<Vec<u8>> {
-    let mut bytes = value.as_str()?.bytes();
-    Some(
-        std::iter::from_fn(|| {
-            bytes.next().and_then(|byte| if byte == b'\\' { bytes.next() } else { Some(byte) })
-        })
-        .collect(),
-    )
-}
-
-fn listed(sent: &Value) -> Option<Listed> {
-    let request = Remittance {
-        participant: ParticipantId(sent["participant"].as_u64()?.try_into().ok()?),
-        id: ClOrdId::encode(&unescaped(&sent["transaction_id"])?).ok()?,
-        to_account: AccountName::encode(&unescaped(&sent["to_account"])?).ok()?,
-        amount: amount(sent)?,
-        currency: CurrencyCode::new(&unescaped(&sent["currency"])?).ok()?,
-        ..Remittance::default()
-    };
-    let credit_id = ClOrdId::encode(sent["credit_id"].as_str()?.as_bytes()).ok()?;
-    Some(Listed { credit_id, seq: sent["seq"].as_u64()?, amount: request.amount, request, is_repair: false })
-}
-
-/// Converts an older web node's response to `list_request` into the listing that a poll would have returned.
-pub(crate) fn listing(poll: &Poll, body: &Value) -> Option<Listing> {
-    let page = body["sent"].as_array()?;
-    let last = page.iter().filter_map(|sent| sent["seq"].as_u64()).max().unwrap_or(0);
-    let mut listing = Listing { cluster: body["cluster"].as_str()?.to_owned(), ..Listing::default() };
-    for partner in &poll.partners {
-        let mut part = PartnerListing::default();
-        if let Some(after) = partner.after {
-            (part.listed, part.has_more) = (after.max(last), page.len() >= PAGE_LEN);
-            for sent in page.iter().filter(|sent| sent["to_cluster"] == *partner.cluster) {
-                match listed(sent) {
-                    Some(transfer) => part.sent.push(transfer),
-                    None => part.unreadable += 1,
-                }
-            }
-        }
-        listing.partners.push(part);
-    }
-    let names: std::collections::BTreeSet<_> =
-        page.iter().filter_map(|sent| sent["to_cluster"].as_str()).collect();
-    let others =
-        names.into_iter().filter(|name| poll.partners.iter().all(|partner| partner.cluster != *name));
-    listing.other_clusters = others.map(str::to_owned).collect();
-    Some(listing)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use transit::{Link, PartnerPoll};
+    use transit::{Link, Remittance};
 
     fn answer(step: &Step, status: u16, body: Value) -> Option<Outcome> {
         let instruction =
@@ -267,25 +197,5 @@ mod tests {
         let done = answer(&cancel, 200, json!({"status": "done", "currency": "USD", "legs": legs}));
         assert!(matches!(done, Some(Outcome::Executed(entry)) if entry.to_account.as_bytes() == b"bob"));
         assert_eq!(answer(&cancel, 200, json!({"status": "held"})), None);
-    }
-
-    #[test]
-    fn a_list_of_an_earlier_release_is_read_without_its_escapes_and_unreadable_entries() {
-        let sent = |seq: u64, id: &str, to_account: &str| {
-            json!({
-                "credit_id": "00ff", "to_cluster": "paris", "to_account": to_account, "amount": "1.50", "currency": "USD",
-                "participant": 1, "transaction_id": id, "seq": seq,
-            })
-        };
-        let page = [sent(4, &"?".repeat(99), "bob"), sent(5, r"O\'Neil\'s rent 122026", r"o\'brien")];
-        let paris = PartnerPoll { cluster: "paris".into(), after: Some(0), ..PartnerPoll::default() };
-        let body = json!({ "cluster": "london", "sent": page });
-        let listing = listing(&Poll { partners: vec![paris] }, &body).expect("a list");
-        let [Listed { request, .. }] = &listing.partners[0].sent[..] else { panic!("{listing:?}") };
-        assert_eq!(
-            (request.id.as_bytes(), request.to_account.as_bytes()),
-            (&b"O'Neil's rent 122026"[..], &b"o'brien"[..])
-        );
-        assert_eq!((listing.partners[0].unreadable, listing.partners[0].listed), (1, 5));
     }
 }

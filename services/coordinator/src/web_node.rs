@@ -105,14 +105,7 @@ fn read<T: serde::de::DeserializeOwned>(response: Response) -> Result<T, Answer>
 }
 
 async fn send_poll(web_nodes: &WebNodes, poll: &Poll) -> Result<Answer, Answer> {
-    let response = send(web_nodes, &post("/v1/wallet/links/poll", poll)).await?;
-    let listing = if response.status == 404 {
-        // Web nodes of earlier releases have no poll endpoint, so fall back to their list of sent transfers.
-        let response = send(web_nodes, &unfenced::list_request(poll)).await?;
-        unfenced::listing(poll, &response.body).ok_or_else(|| unanswered(&response))?
-    } else {
-        read_listing(response)?
-    };
+    let listing = read_listing(send(web_nodes, &post("/v1/wallet/links/poll", poll)).await?)?;
     let unreadable: u64 = listing.partners.iter().map(|partner| partner.unreadable).sum();
     if unreadable > 0 {
         tracing::error!(

@@ -233,7 +233,7 @@ impl HistoryClient {
     /// Uploads the checkpoint of a node of this role. The logger has synced it when this returns.
     ///
     /// # Errors
-    /// The request failed. A logger of an earlier release closes the connection.
+    /// The request failed.
     pub fn upload_checkpoint(&mut self, role: Role, file: &[u8]) -> Result<(), ClientError> {
         write_message(&mut self.connection, &Request::KeepCheckpoint { role, length: file.len() as u64 })
             .map_err(|error| self.talk("write to", error))?;
@@ -357,7 +357,7 @@ impl HistoryClient {
     /// Fetches the undamaged records in the range `numbers`, without checking which history they belong to.
     ///
     /// # Errors
-    /// The request failed. A logger of an earlier release closes the connection.
+    /// The request failed.
     pub fn fetch_intact(
         &mut self,
         stream: Stream,
@@ -455,19 +455,8 @@ impl RecordSource for PeerSource {
     fn fetch(&mut self, stream: Stream, numbers: RangeInclusive<u64>) -> Option<Records> {
         let connect = || HistoryClient::connect(self.0, CONNECT_TIMEOUT).ok();
         let attempt = || Some(connect()?.fetch_intact(stream, numbers.clone()));
-        match attempt()? {
-            Ok(records) => Some(records),
-            // The failure may be transient, so try once more. A logger of an earlier release does not know
-            // this request and closes the connection every time. If that happens and the logger still answers
-            // a request to list its snapshots, treat it as having no records.
-            Err(_) => match attempt()? {
-                Ok(records) => Some(records),
-                Err(ClientError::Io { source, .. }) if source.kind() == io::ErrorKind::UnexpectedEof => {
-                    connect()?.list_snapshots().ok().map(|_| Records::new())
-                }
-                Err(_) => None,
-            },
-        }
+        // A request that fails at a reachable logger gets a second attempt, because the cause may be transient.
+        attempt()?.ok().or_else(|| attempt()?.ok())
     }
 }
 

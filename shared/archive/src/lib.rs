@@ -65,9 +65,7 @@ pub use history_source::{
     SnapshotLoader,
 };
 pub use journal::{EarlierArchive, ReportRange, link_archive};
-pub use logger_state::{
-    EventId, JournalState, LoggerAnswer, LoggerState, StateClient, VerifiedEvents, without_outdated,
-};
+pub use logger_state::{EventId, JournalState, LoggerState, StateClient, VerifiedEvents, without_outdated};
 pub use message::SnapshotEntry;
 pub use report_source::{FetchedReports, NoReportSource, ReportFetcher, ReportSource};
 pub use snapshot_head::{

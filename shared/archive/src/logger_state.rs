@@ -4,7 +4,6 @@ use crate::history_client::{ClientError, HistoryClient};
 use cluster::{Grant, Voter};
 use seal::Peer;
 use serde::{Deserialize, Serialize};
-use std::io::ErrorKind;
 use std::time::Duration;
 use wire::{Epoch, Nanos, Outbound, Position};
 
@@ -69,15 +68,6 @@ pub struct LoggerState {
     pub journal: JournalState,
 }
 
-/// A logger's answer to a request for its state.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LoggerAnswer {
-    /// The logger's state.
-    State(Box<LoggerState>),
-    /// The logger runs release 0.5.0 or an earlier one, which does not know the request.
-    EarlierRelease,
-}
-
 /// Asks one logger for its state, repeatedly and over one connection.
 #[derive(Debug)]
 pub struct StateClient {
@@ -92,35 +82,15 @@ impl StateClient {
         Self { logger, client: None }
     }
 
-    /// Returns the logger's answer, and how old it was when the logger sent it.
+    /// Returns the logger's state, and how old it was when the logger sent it.
     ///
     /// # Errors
     /// The logger is unreachable, or is still opening its log.
-    pub fn ask(&mut self) -> Result<(LoggerAnswer, Nanos), ClientError> {
-        let client = self.client.take().map_or_else(|| self.connect(), Ok)?;
-        if let Some(answer) = self.ask_through(client)? {
-            return Ok(answer);
-        }
-        // An earlier release closes the connection at an unknown request, but so does a logger that restarts.
-        // Only the former does it again, right after it has answered another request.
-        let mut client = self.connect()?;
-        client.list_snapshots()?;
-        Ok(self.ask_through(client)?.unwrap_or((LoggerAnswer::EarlierRelease, Nanos(0))))
-    }
-
-    /// Returns `None` if the logger closes the connection.
-    fn ask_through(
-        &mut self,
-        mut client: HistoryClient,
-    ) -> Result<Option<(LoggerAnswer, Nanos)>, ClientError> {
-        match client.logger_state() {
-            Ok((state, age)) => {
-                self.client = Some(client);
-                Ok(Some((LoggerAnswer::State(state), age)))
-            }
-            Err(ClientError::Io { source, .. }) if source.kind() == ErrorKind::UnexpectedEof => Ok(None),
-            Err(error) => Err(error),
-        }
+    pub fn ask(&mut self) -> Result<(LoggerState, Nanos), ClientError> {
+        let mut client = self.client.take().map_or_else(|| self.connect(), Ok)?;
+        let (state, age) = client.logger_state()?;
+        self.client = Some(client);
+        Ok((*state, age))
     }
 
     fn connect(&self) -> Result<HistoryClient, ClientError> {
@@ -135,17 +105,14 @@ impl StateClient {
 /// list, so that the caller can report why it is of no use.
 #[must_use]
 pub fn without_outdated(loggers: &[Peer]) -> Vec<Peer> {
-    let state_of = |logger: Peer| match StateClient::new(logger).ask() {
-        Ok((LoggerAnswer::State(state), _)) => Some(state),
-        Ok((LoggerAnswer::EarlierRelease, _)) | Err(_) => None,
-    };
+    let state_of = |logger: Peer| StateClient::new(logger).ask().ok().map(|(state, _)| state);
     let states: Vec<_> = std::thread::scope(|scope| {
         let threads: Vec<_> = loggers.iter().map(|logger| scope.spawn(move || state_of(*logger))).collect();
         threads.into_iter().map(|thread| thread.join().ok().flatten()).collect()
     });
     let latest = states.iter().flatten().map(|state| state.last.epoch).max();
     let is_outdated = |state: &LoggerState| Some(state.last.epoch) < latest;
-    let usable = loggers.iter().zip(&states).filter(|(_, state)| !state.as_deref().is_some_and(is_outdated));
+    let usable = loggers.iter().zip(&states).filter(|(_, state)| !state.as_ref().is_some_and(is_outdated));
     usable.map(|(logger, _)| *logger).collect()
 }
 

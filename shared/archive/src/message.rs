@@ -47,7 +47,7 @@ pub(crate) enum Request {
     Salvage { are_events: bool, first: u64, last: u64 },
     /// Tells the logger that a frame or event it sent was corrupt. There is no reply.
     Damaged { is_event: bool, number: u64 },
-    /// Asks for the logger's state. Releases up to 0.5.0 close the connection.
+    /// Asks for the logger's state.
     State,
 }
 

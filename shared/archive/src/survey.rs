@@ -13,11 +13,8 @@
 //!   The follower is as current as the latest target that it has reached.
 //! - **Another history.** A follower with more events than the log is only *ahead*, because a journal may
 //!   lag. It is *contradicted* once the log can never have those events.
-//!
-//! Loggers of release 0.5.0 and earlier do not tell their state. While the others cannot decide without such a
-//! logger, the survey has no objections, and the follower trusts the logger that it reads.
 
-use crate::logger_state::{EventId, JournalState, LoggerAnswer, LoggerState, VerifiedEvents};
+use crate::logger_state::{EventId, JournalState, LoggerState, VerifiedEvents};
 use cluster::Electorate;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -49,9 +46,6 @@ pub enum Objection {
     /// The logger does not know an epoch that the follower or another logger knows.
     #[error("it has not reached epoch {0}")]
     Outdated(Epoch),
-    /// The logger cannot tell its state, and others can.
-    #[error("it runs an earlier release than the other loggers")]
-    EarlierRelease,
 }
 
 /// Proof that a follower has applied events of another history.
@@ -65,7 +59,7 @@ pub struct Contradiction {
 
 #[derive(Clone, Debug)]
 struct Answered {
-    answer: LoggerAnswer,
+    state: LoggerState,
     /// A time at or before which the answer was true.
     at: Nanos,
 }
@@ -125,17 +119,14 @@ impl Survey {
     }
 
     /// Handles a logger's answer, which was true at or after the time `at`.
-    pub fn handle_answer(&mut self, now: Nanos, logger: SocketAddr, at: Nanos, answer: LoggerAnswer) {
-        self.answers.insert(logger, Some(Answered { answer, at }));
+    pub fn handle_answer(&mut self, now: Nanos, logger: SocketAddr, at: Nanos, state: LoggerState) {
+        self.answers.insert(logger, Some(Answered { state, at }));
         if let Some(target) = self.target(now).filter(|target| Some(target.at) > self.majority_at) {
             self.majority_at = Some(target.at);
             self.targets.push_back(target);
         }
         self.targets.retain(|target| now.since(target.at) <= self.max_age);
         self.find_events_of_targets(now);
-        if self.abstains(now) {
-            self.current_as_of = Some(now);
-        }
         self.pass_reached_targets();
     }
 
@@ -157,11 +148,8 @@ impl Survey {
     pub fn admit(&self, now: Nanos, logger: SocketAddr) -> Result<Epoch, Objection> {
         let answered = self.answers.get(&logger).and_then(Option::as_ref);
         let answered = answered.filter(|it| self.is_fresh(now, it.at)).ok_or(Objection::Silent)?;
-        let LoggerAnswer::State(state) = &answered.answer else {
-            return if self.abstains(now) { Ok(Epoch(0)) } else { Err(Objection::EarlierRelease) };
-        };
         let latest = self.latest_epoch().max(self.applied.cause.epoch);
-        match state.journal {
+        match answered.state.journal {
             JournalState::Absent => Ok(Epoch(0)),
             JournalState::Unverified => Err(Objection::Unverified),
             JournalState::Verified(events) if events.epoch < latest => Err(Objection::Outdated(latest)),
@@ -180,10 +168,7 @@ impl Survey {
 
     /// The latest time up to which the follower is known to have all committed events, if there is one.
     #[must_use]
-    pub fn current_as_of(&self, now: Nanos) -> Option<Nanos> {
-        if self.abstains(now) {
-            return Some(now);
-        }
+    pub fn current_as_of(&self) -> Option<Nanos> {
         // An ordinary failover takes nothing back, so only an accepted loss ends the follower's claim early.
         let is_fenced = self.states().any(|(_, state, _)| state.fence > self.verified_in);
         self.current_as_of.filter(|_| !is_fenced)
@@ -225,20 +210,8 @@ impl Survey {
         self.majority_at.is_some_and(|at| self.is_fresh(now, at))
     }
 
-    /// Whether loggers of an earlier release keep the survey from judging.
-    #[must_use]
-    pub fn abstains(&self, now: Nanos) -> bool {
-        let is_earlier =
-            |it: &Answered| it.answer == LoggerAnswer::EarlierRelease && self.is_fresh(now, it.at);
-        let has_journal = || {
-            self.states()
-                .any(|(_, state, at)| state.journal != JournalState::Absent && self.is_fresh(now, at))
-        };
-        self.answers.values().flatten().any(is_earlier) && !(self.has_majority(now) && has_journal())
-    }
-
     fn has_evidence(&self, now: Nanos) -> bool {
-        self.evidence == Evidence::NoLaterEpoch || self.has_majority(now) || self.abstains(now)
+        self.evidence == Evidence::NoLaterEpoch || self.has_majority(now)
     }
 
     fn is_fresh(&self, now: Nanos, at: Nanos) -> bool {
@@ -247,10 +220,8 @@ impl Survey {
 
     /// Each logger's latest state with its time, however old it is.
     fn states(&self) -> impl Iterator<Item = (SocketAddr, &LoggerState, Nanos)> {
-        self.answers.iter().filter_map(|(logger, answered)| match answered {
-            Some(Answered { answer: LoggerAnswer::State(state), at }) => Some((*logger, &**state, *at)),
-            _ => None,
-        })
+        let answers = self.answers.iter();
+        answers.filter_map(|(logger, answered)| answered.as_ref().map(|it| (*logger, &it.state, it.at)))
     }
 
     fn latest_epoch(&self) -> Epoch {

@@ -1,8 +1,6 @@
 //! What a follower concludes from the loggers' states. The simulator covers whole partitions and recoveries.
 
-use archive::{
-    EventId, Evidence, JournalState, LoggerAnswer, LoggerState, Objection, Survey, VerifiedEvents,
-};
+use archive::{EventId, Evidence, JournalState, LoggerState, Objection, Survey, VerifiedEvents};
 use cluster::{Electorate, Grant, Quorum, Voter};
 use std::net::SocketAddr;
 use wire::command::{AdoptedHistory, CommitStart};
@@ -67,14 +65,13 @@ impl Follower {
         for _ in 0..millis / 100 {
             self.now = self.now.saturating_add(Nanos::from_millis(100));
             for state in states {
-                let answer = LoggerAnswer::State(Box::new(state.clone()));
-                self.survey.handle_answer(self.now, address(state.voter.node.0), self.now, answer);
+                self.survey.handle_answer(self.now, address(state.voter.node.0), self.now, state.clone());
             }
         }
     }
 
     fn is_current(&self) -> bool {
-        self.survey.current_as_of(self.now).is_some_and(|at| self.now.since(at) <= MAX_AGE)
+        self.survey.current_as_of().is_some_and(|at| self.now.since(at) <= MAX_AGE)
     }
 
     fn admit(&self, logger: u16) -> Result<Epoch, Objection> {
@@ -164,15 +161,4 @@ fn a_follower_beside_a_new_log_is_ahead_until_all_loggers_have_answered() {
     assert_eq!(follower.survey.contradiction(follower.now), None);
     follower.hear(100, &level(&[1, 2, 3], event(1, 5)));
     assert!(follower.survey.contradiction(follower.now).is_some());
-}
-
-#[test]
-fn loggers_of_an_earlier_release_are_trusted_until_the_others_can_decide() {
-    let mut follower = Follower::at(event(1, 50), Evidence::Majority);
-    follower.survey.handle_answer(follower.now, address(1), follower.now, LoggerAnswer::EarlierRelease);
-    follower.hear(100, &level(&[2], event(1, 50)));
-    assert!(follower.is_current() && follower.admit(1).is_ok() && follower.admit(2).is_ok());
-    follower.hear(100, &level(&[2, 3], event(1, 50)));
-    assert!(follower.is_current());
-    assert_eq!(follower.admit(1), Err(Objection::EarlierRelease));
 }

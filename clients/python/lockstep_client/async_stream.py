@@ -12,9 +12,7 @@ from .async_calls import AsyncCalls
 from .async_network import AsyncSocket, sleep
 from .attempts import backoff, is_transient
 from .errors import LockstepError, Rejected, StreamGap, Unavailable
-from .messages import Channel as Channel
-from .messages import Message as Message
-from .network import PING_SECONDS as PING_SECONDS
+from .messages import Message
 
 POLL_SECONDS = 0.2
 # The records of a channel that a snapshot does not have all of.
@@ -130,10 +128,6 @@ class AsyncSubscription:
 
     def _accept(self, message: Any) -> None:
         if problem := message.get("error"):
-            if problem["code"] == "unknownField" and self.history:
-                # During an upgrade, a web node of release 0.3 does not know this field yet.
-                self.history = None
-                raise ConnectionError(problem["detail"])
             raise ConnectionError(problem["detail"]) if is_transient(problem) else Rejected(problem)
         if self._position is not None and message.get("after", 0) > self._position:
             raise ConnectionError(f"the web node has left out the changes after {self._position}")

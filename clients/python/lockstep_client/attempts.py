@@ -12,8 +12,9 @@ from .errors import LockstepError, OutcomeUnknown, Rejected, Unavailable
 # A web node responds with these statuses before it executes anything.
 RETRYABLE = (408, 429, 503)
 DAY_ENDED = "tradingDayEnded"
+NO_DAY = "the response lacks the header Trading-Day, without which a late retry could place an order twice: let your proxy pass it on"
 # The field that makes each kind of request in a batch repeatable, where it is optional.
-ID_FIELDS = {"place": "clientOrderId", "change": "idempotencyKey", "cancel": "idempotencyKey"}
+ID_FIELDS = {"place": "clientOrderId", "change": "idempotencyKey", "cancel": "idempotencyKey", "cancelAll": "idempotencyKey"}
 ID_FIELDS |= dict.fromkeys(["status", "limits", "metadata"], "transaction_id")
 
 
@@ -97,10 +98,9 @@ class Item:
 class BatchAttempts:
     """Tracks which requests of a batch still lack an outcome and are safe to send again."""
 
-    def __init__(self, requests: list[Any], *, is_ledger: bool, is_resumed: bool, keys_cancel_all: bool) -> None:
-        names = ID_FIELDS | ({"cancelAll": "idempotencyKey"} if keys_cancel_all else {})
-        requests = [{kind: with_id(kind, fields, names) for kind, fields in request.items() if fields is not None} for request in requests]
-        self.items = [Item(it, Attempts(True, is_ledger, keys_cancel_all or "cancelAll" not in it, is_resumed=is_resumed)) for it in requests]
+    def __init__(self, requests: list[Any], *, is_ledger: bool, is_resumed: bool) -> None:
+        requests = [{kind: with_id(kind, fields) for kind, fields in request.items() if fields is not None} for request in requests]
+        self.items = [Item(it, Attempts(True, is_ledger, True, is_resumed=is_resumed)) for it in requests]
         self.waiting = self.items
         self.is_answered = False
 
@@ -136,8 +136,9 @@ class BatchAttempts:
         return {"results": [item.outcome() for item in self.items], **({"firstAttemptDay": day} if day and self.in_doubt else {})}
 
 
-def with_id(kind: str, fields: dict[str, Any], names: Mapping[str, str] = ID_FIELDS) -> dict[str, Any]:
-    return fields | {names[kind]: fields.get(names[kind]) or str(uuid.uuid4())} if kind in names else fields
+def with_id(kind: str, fields: dict[str, Any]) -> dict[str, Any]:
+    name = ID_FIELDS.get(kind)
+    return fields | {name: fields.get(name) or str(uuid.uuid4())} if name else fields
 
 
 def is_transient(problem: Any) -> bool:

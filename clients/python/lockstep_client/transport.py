@@ -11,9 +11,7 @@ from urllib.parse import unquote, urlencode
 
 from . import cleartext, exact
 from .network import Network, sleep
-from .attempts import DAY_ENDED, Attempts, BatchAttempts, NoResponse, NotSent, backoff, is_transient, unknown
-from .attempts import ID_FIELDS as ID_FIELDS
-from .attempts import with_id as with_id
+from .attempts import DAY_ENDED, NO_DAY, Attempts, BatchAttempts, NoResponse, NotSent, backoff, unknown
 from .errors import Unavailable
 
 # These take no id, so a repetition would act again.
@@ -95,8 +93,7 @@ class Transport:
         if takes_day and is_write and not is_resumed:
             retry.learn_day()
         if name in BATCHES:
-            # A server accepts a key for `cancelAll` exactly if it reports the trading day.
-            batch = BatchAttempts(body["requests"], is_ledger=is_ledger, is_resumed=is_resumed, keys_cancel_all=retry.day is not None)
+            batch = BatchAttempts(body["requests"], is_ledger=is_ledger, is_resumed=is_resumed)
             return retry.send_batch(path, batch)
         id = key or own_id(name, path, body)
         if takes_key and not id and name not in WITHOUT_KEY:
@@ -145,11 +142,11 @@ class Retry:
         self.bookmark = bookmark
 
     def learn_day(self) -> None:
-        """Fixes the day of the first attempt. It stays `None` for an older server, which reports no day."""
+        """Fixes the day of the first attempt."""
         while self.day_is_stale():
             _, problem = self.send("GET", "/v1/time", None, None)
-            if problem and self.day_is_stale() and not self.wait(problem):
-                raise Unavailable(problem["detail"])
+            if self.day_is_stale() and not (problem and self.wait(problem)):
+                raise Unavailable(problem["detail"] if problem else NO_DAY)
         self.day, self.bookmark = self.transport._day, None
 
     def day_is_stale(self) -> bool:
@@ -188,8 +185,7 @@ class Retry:
         self.reported_day = response.headers.get("Trading-Day")
         if not problem:
             self.bookmark = response.headers.get("Lockstep-Bookmark")
-        # An overloaded or starting node may omit the header without being an older server.
-        if self.reported_day or not (problem and is_transient(problem)):
+        if self.reported_day:
             transport._day, transport._day_expiry = self.reported_day, time.monotonic() + DAY_CACHE_SECONDS
         return result, problem
 

@@ -101,18 +101,23 @@ class Adapter(unittest.TestCase):
 
     def test_an_unknown_outcome_is_a_timeout(self):
         for answer in "proxy", "409 requestInProgress", "500 internal", "409 tradingDayEnded":
-            with scripted(answer, day="7") as node:
+            with scripted(answer) as node:
                 self.assertRaises(ccxt.RequestTimeout, adapter_at(node).create_order, **BID, params={"firstAttemptDay": "7"})
                 self.assertEqual(node.seen[0].day, "7")
 
     def test_only_a_request_that_was_never_in_doubt_moves_to_the_next_day(self):
         for answers, days in (["drop", "409 tradingDayEnded"], ["7", "7"]), (["409 tradingDayEnded", "drop"], ["7", "8", "8", "8"]):
-            with scripted(*answers, day="7") as node, self.assertRaises(ccxt.NetworkError) as raised:
+            with scripted(*answers) as node, self.assertRaises(ccxt.NetworkError) as raised:
                 adapter_at(node).create_order(**BID, params={"maxRetriesOnFailure": 2})
             self.assertEqual(([seen.day for seen in node.seen], raised.exception.first_attempt_day), (days, days[-1]))
 
+    def test_no_order_is_sent_without_the_trading_day(self):
+        with scripted("200", day=None) as node:
+            self.assertRaisesRegex(ccxt.ExchangeNotAvailable, "Trading-Day", adapter_at(node).create_order, **BID)
+        self.assertEqual(node.seen, [])
+
     def test_each_unknown_order_of_a_batch_has_its_day(self):
-        with scripted(["504 outcomeUnknown", "409 tradingDayEnded"], "drop", day="7") as node:
+        with scripted(["504 outcomeUnknown", "409 tradingDayEnded"], "drop") as node:
             orders = adapter_at(node).create_orders([BID] * 2)
         self.assertEqual([order["info"]["firstAttemptDay"] for order in orders], ["7", "8"])
         self.assertEqual(node.seen[1].items, node.seen[0].items[1:])

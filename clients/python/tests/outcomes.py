@@ -52,8 +52,8 @@ def private_authority():
 
 
 class Outcomes(Synchronous):
-    def check(self, call, answers, expected, day=None, **options):
-        with scripted(*answers, day=day) as node:
+    def check(self, call, answers, expected, **options):
+        with scripted(*answers) as node:
             client = self.client(node.address, **options)
             client.get_time()
             self.assertEqual(outcome(call, client), expected, (call, answers))
@@ -88,20 +88,19 @@ class Outcomes(Synchronous):
                 self.assertEqual(outcome("transfer", self.client([first.address, node.address], patience=0.2)), "OutcomeUnknown")
 
     def test_cancel_all_is_repeated_under_its_key(self):
-        first, second = self.check("requote", ["drop", ["200", "201"]], "200 201", day="7")
+        first, second = self.check("requote", ["drop", ["200", "201"]], "200 201")
         self.assertEqual(first, second)
         self.assertIn("idempotencyKey", first.items[0]["cancelAll"])
 
-    def test_nothing_after_cancel_all_is_repeated_at_an_older_server(self):
-        [only] = self.check("requote", ["drop", ["201"]], "504 504")
-        self.assertEqual((only.items[0], only.day), ({"cancelAll": {}}, None))
-        self.check("requote", [["504 outcomeUnknown", "503 notCurrent"], ["201"]], "504 503")
-        self.check("requote", ["503 notCurrent", ["200", "201"]], "200 201")
+    def test_no_order_is_sent_without_the_trading_day(self):
+        with scripted("200", day=None) as node:
+            self.assertRaisesRegex(Unavailable, "Trading-Day", self.client(node.address).place_order, ORDER)
+        self.assertEqual(node.seen, [])
 
     def test_a_retry_never_swaps_cancel_all_with_an_order(self):
-        self.check("requote", [["429 exchangeBusy", "201"], ["200"]], "429 201", day="7")
-        self.check("requote", [["429 exchangeBusy", "504 outcomeUnknown"], ["200", "200"]], "429 504", day="7")
-        self.check("sweep", [["429 exchangeBusy", "200"], ["201"]], "429 200", day="7")
+        self.check("requote", [["429 exchangeBusy", "201"], ["200"]], "429 201")
+        self.check("requote", [["429 exchangeBusy", "504 outcomeUnknown"], ["200", "200"]], "429 504")
+        self.check("sweep", [["429 exchangeBusy", "200"], ["201"]], "429 200")
 
     def test_only_a_request_that_is_not_in_doubt_moves_to_the_next_day(self):
         for call, answers, expected, days in [
@@ -115,12 +114,12 @@ class Outcomes(Synchronous):
             ("batch", ["drop", ["200", ENDED]], "200 504", ["7", "7"]),
             ("batch", [["504 outcomeUnknown", "503 notCurrent"], ["503 notCurrent", ENDED], [ENDED]], "504 409", ["7"] * 3),
         ]:
-            self.assertEqual([request.day for request in self.check(call, answers, expected, day="7")], days)
-        self.check("order", [ENDED, "200"], "ok", day="7", patience=0)
-        self.check("order", [ENDED], "Unavailable", day="7", patience=0)
+            self.assertEqual([request.day for request in self.check(call, answers, expected)], days)
+        self.check("order", [ENDED, "200"], "ok", patience=0)
+        self.check("order", [ENDED], "Unavailable", patience=0)
 
     def test_an_unknown_outcome_has_its_day_which_is_learned_again_after_ten_minutes(self):
-        with scripted("proxy", day="7") as node:
+        with scripted("proxy") as node:
             client = self.client(node.address, patience=0)
             with self.assertRaises(OutcomeUnknown) as raised:
                 client.place_order(ORDER)

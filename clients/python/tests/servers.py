@@ -106,8 +106,8 @@ def serving(handler, tls=None, **state):
             server.shutdown()
 
 
-def scripted(*answers, day=None, tls=None):
-    """A web node that gives these answers, written as in outcomes.json, and then repeats the last one. Without `day` it is of 0.3.0."""
+def scripted(*answers, day="7", tls=None):
+    """A web node that gives these answers, written as in outcomes.json, and then repeats the last one."""
     return serving(Node, tls, answers=list(answers), day=day, seen=[], probes=0)
 
 

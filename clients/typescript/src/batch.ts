@@ -10,6 +10,7 @@ const ID_FIELDS: Record<string, string | undefined> = {
   place: 'clientOrderId',
   change: 'idempotencyKey',
   cancel: 'idempotencyKey',
+  cancelAll: 'idempotencyKey',
   status: 'transaction_id',
   limits: 'transaction_id',
   metadata: 'transaction_id',
@@ -29,8 +30,7 @@ class Item {
     readonly request: BatchRequest,
     isLedger: boolean,
   ) {
-    const isRepeatable = !request.cancelAll || Boolean(request.cancelAll.idempotencyKey);
-    this.attempts = new Attempts({ isWrite: true, isLedger, isRepeatable });
+    this.attempts = new Attempts({ isWrite: true, isLedger, isRepeatable: true });
   }
 
   get error() {
@@ -53,13 +53,11 @@ class Item {
   }
 }
 
-function addIds(request: BatchRequest, day: string | undefined): BatchRequest {
+function addIds(request: BatchRequest): BatchRequest {
   for (const [kind, fields] of Object.entries(request)) {
     const id = ID_FIELDS[kind];
     if (id && fields) fields[id] ||= newId();
   }
-  // A server that reports no trading day is an older one, which rejects this field.
-  if (request.cancelAll && day) request.cancelAll.idempotencyKey ||= newId();
   return request;
 }
 
@@ -89,7 +87,7 @@ async function nextAttempt(retry: Retry, items: Item[]): Promise<Item[]> {
 
 /** A request that stays in doubt has the status 504. */
 export async function sendBatch(retry: Retry, path: string, requests: BatchRequest[], isLedger: boolean): Promise<Results> {
-  const items = requests.map((request) => new Item(addIds(request, retry.day), isLedger));
+  const items = requests.map((request) => new Item(addIds(request), isLedger));
   const { hasUnseenAttempts } = retry;
   let isAnswered = items.length === 0;
   for (let waiting = items; waiting.length > 0; waiting = await nextAttempt(retry, items)) {

@@ -54,9 +54,8 @@ export class Retry {
     try {
       const response = await send(address + path, { ...request, redirect: 'manual', signal: attempt.signal });
       const content = (await response.json().catch(() => undefined)) as (T & Problem) | undefined;
-      const isSuccess = response.ok && Boolean(content);
-      this.readHeaders(response.headers, isSuccess);
-      if (isSuccess) return { result: content! };
+      this.readHeaders(response.headers);
+      if (response.ok && content) return { result: content };
       if (content?.status && content.code && content.detail) return { problem: content };
       // A proxy may have passed the request on, whatever its own status says.
       return { problem: unknown(`${address} has answered ${response.status}, and not as a web node does`) };
@@ -77,11 +76,10 @@ export class Retry {
     return Object.fromEntries(headers);
   }
 
-  private readHeaders(headers: Pick<Headers, 'get'>, isSuccess: boolean) {
+  private readHeaders(headers: Pick<Headers, 'get'>) {
     this.retryAfter = Number(headers.get('Retry-After')) * 1_000 || 0;
     this.reportedDay = headers.get('Trading-Day') ?? undefined;
-    // A proxy's error lacks the header too, so only a success shows that the server is an older one.
-    if (this.reportedDay || isSuccess) this.transport.latest = { day: this.reportedDay, time: Date.now() };
+    if (this.reportedDay) this.transport.latest = { day: this.reportedDay, time: Date.now() };
   }
 
   /** Moves the call to the current trading day, and says whether to try again. No attempt may be in doubt: it would be executed twice. */

@@ -132,11 +132,6 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
       for (;;) {
         const message = await connection.read();
         const { error: problem, after = 0 } = message;
-        if (problem?.code === 'unknownField' && this.history) {
-          // During an upgrade, a web node of release 0.3 does not know this field yet.
-          this.history = undefined;
-          throw new Error(problem.detail);
-        }
         if (problem) throw problem.status === 429 || problem.status >= 500 ? new Error(problem.detail) : new Rejected(problem);
         if (position !== undefined && after > position) throw new Error(`${address} has left out the changes after ${position}`);
         if (this.channel === 'trades') await this.complete(message, 'trades');

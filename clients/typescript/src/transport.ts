@@ -1,7 +1,7 @@
 // Sends a request until it has an outcome, and remembers whether an attempt may have been executed.
 
 import { sendBatch } from './batch.js';
-import { OutcomeUnknown } from './errors.js';
+import { OutcomeUnknown, Unavailable } from './errors.js';
 import { Attempts, isDayEnded } from './outcome.js';
 import { newId, resendsUnseen, settled } from './platform.js';
 import { type HttpRequest, Retry } from './retry.js';
@@ -13,6 +13,7 @@ const WITHOUT_KEY = ['postHold', 'voidHold'];
 const BATCHES = ['batchOrders', 'bulkTransfers'];
 /** Milliseconds after which the trading day of the latest response is too old for a new order request. */
 const DAY_LIFETIME = 600_000;
+const NO_DAY = 'the response lacks the header Trading-Day, without which a late retry could place an order twice: let your proxy pass it on';
 
 /** The part of `fetch` that the client uses. It must not repeat requests, since the client could not see their lost attempts. */
 export type Fetch = (
@@ -74,8 +75,8 @@ export class Transport {
   readonly timeout: number;
   /** @internal The web node in use. */
   node = 0;
-  /** @internal The trading day of the latest response, which an older server omits, and the time of that response. */
-  latest?: { day?: string; time: number };
+  /** @internal The trading day of the latest response that reported one, and the time of that response. */
+  latest?: { day: string; time: number };
   readonly #token?: string;
   readonly #options: ClientOptions;
   #dayRequest?: Promise<unknown>;
@@ -123,7 +124,7 @@ export class Transport {
   }
 
   /** Returns the trading day, and asks for it if no recent response has reported it. Concurrent calls share that request. */
-  async #currentDay(retry: Retry): Promise<string | undefined> {
+  async #currentDay(retry: Retry): Promise<string> {
     // Unlike the monotonic clock, the wall clock also advances while the machine sleeps.
     const isStale = () => !this.latest || Math.abs(Date.now() - this.latest.time) > DAY_LIFETIME;
     if (isStale() && this.#dayRequest) await settled(this.#dayRequest, retry.options.signal);
@@ -133,6 +134,7 @@ export class Transport {
       this.#dayRequest = sendOne(retry, { method: 'GET', path: '/v1/time' }, attempts).finally(() => (this.#dayRequest = undefined));
       await this.#dayRequest;
     }
-    return this.latest?.day;
+    if (!this.latest) throw new Unavailable(NO_DAY);
+    return this.latest.day;
   }
 }

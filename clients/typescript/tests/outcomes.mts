@@ -27,6 +27,7 @@ let answers: (string | string[])[] = [];
 const ids = new Set();
 const server = createServer(async (request, response) => {
   response.setHeader('Connection', 'close');
+  response.setHeader('Trading-Day', '7');
   // The client asks for the trading day before its first order.
   if (request.url === '/v1/time') return void response.end('{}');
   const body: Partial<Batch> = JSON.parse((await text(request)) || '{}');

@@ -38,6 +38,7 @@ from ccxt.base.errors import (
 )
 
 from .. import cleartext
+from ..attempts import NO_DAY
 
 PAGE = 1000
 BATCH = 20
@@ -106,7 +107,7 @@ def each(records):
 
 class lockstep(Exchange):
     session_pid = os.getpid()
-    #: The latest `Trading-Day` header. It is `None` before the first response, and empty for a server of 0.3.0.
+    #: The latest `Trading-Day` header. It is `None` before the first response.
     trading_day: str | None = None
 
     def __init__(self, config={}):
@@ -163,7 +164,8 @@ class lockstep(Exchange):
         if not day and method != "GET":
             if self.trading_day is None:
                 self.call("GET", "time")
-            day = self.trading_day
+            if not (day := self.trading_day):
+                raise ExchangeNotAvailable(NO_DAY)
         # If the caller supplies the day, an earlier call has made an attempt.
         first = FirstAttempt(day or None, 1 if params.get("firstAttemptDay") else 0)
         try:
@@ -179,10 +181,7 @@ class lockstep(Exchange):
         raise failure
 
     def on_rest_response(self, code, reason, url, method, response_headers, *rest):
-        day = next((value for name, value in response_headers.items() if name.lower() == "trading-day"), "")
-        # A proxy or an overloaded node may omit the header without being an older server.
-        if day or code < 300:
-            self.trading_day = day
+        self.trading_day = next((value for name, value in response_headers.items() if name.lower() == "trading-day"), self.trading_day)
         return super().on_rest_response(code, reason, url, method, response_headers, *rest)
 
     def check_encryption(self):
@@ -274,11 +273,7 @@ class lockstep(Exchange):
 
     def call_without_contracts(self, path: str, params: dict) -> dict:
         """Leaves contracts out of a list, since a program would take them for assets that it owns after buying."""
-        try:
-            return self.call("GET", path, {"kind": "spot", **params})
-        except BadRequest:
-            # A server of 0.5.0 or earlier has neither contracts nor this parameter.
-            return self.call("GET", path, params)
+        return self.call("GET", path, {"kind": "spot", **params})
 
     def fetch_markets(self, params={}):
         listings = (self.call_without_contracts("marketdata/instruments", params))["instruments"]

@@ -78,9 +78,7 @@ class Subscription:
             return Publication(message.number, message.payload)
         if message.kind == Kind.FOLLOWING and message.number >= self.cursor.next:
             self._link.forget_refusal()
-            # Gateways of release 0.3.0 send no history. Keep the known one in that case.
-            if message.token or message.number > self.cursor.next:
-                self.cursor = Cursor(message.number, message.token)
+            self.cursor = Cursor(message.number, message.token)
             return None
         self.close()
         if message.kind == Kind.ERROR and message.number:

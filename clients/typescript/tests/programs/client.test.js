@@ -32,13 +32,13 @@ async function listen(server) {
   return `${server instanceof https.Server ? 'https' : 'http'}://127.0.0.1:${server.address().port}`;
 }
 
-/** The time route reports the trading day 1, and the scripted responses report day 2. An older server reports neither. */
-async function exchange(script, { isOlder = false } = {}) {
+/** The time route reports the trading day 1, and the scripted responses report day 2. */
+async function exchange(script, { reportsDay = true } = {}) {
   const seen = { probes: 0, days: [], bodies: [] };
   const server = http.createServer(async (request, response) => {
     const isProbe = request.url === '/v1/time';
     response.setHeader('Connection', 'close');
-    if (!isOlder) response.setHeader('Trading-Day', isProbe ? '1' : '2');
+    if (reportsDay) response.setHeader('Trading-Day', isProbe ? '1' : '2');
     if (isProbe) return response.end(JSON.stringify({ time: ++seen.probes }));
     seen.days.push(request.headers['first-attempt-day']);
     seen.bodies.push(await text(request));
@@ -68,6 +68,12 @@ describe('the end of the trading day', () => {
       for (const name of added) delete globalThis[name];
     }
     expect(seen).toMatchObject({ probes: 2, days: ['1', '1'] });
+  });
+
+  test('no order is sent without the day', async () => {
+    const { client, seen } = await exchange([OK], { reportsDay: false });
+    await expect(client.placeOrder(ORDER)).rejects.toMatchObject({ name: 'Unavailable', message: expect.stringContaining('Trading-Day') });
+    expect(seen.bodies).toEqual([]);
   });
 
   test('an order in doubt keeps its day', async () => {
@@ -109,12 +115,6 @@ describe('cancelAll in a batch', () => {
     const { client, seen } = await exchange([DROP, [OK, OK]]);
     expect(statuses(await client.batchOrders(REQUOTE))).toEqual([200, 200]);
     expect(seen.bodies).toEqual([expect.stringContaining('"cancelAll":{"idempotencyKey"'), seen.bodies[0]]);
-  });
-
-  test('ends the repetition at an older server', async () => {
-    const { client, seen } = await exchange([DROP, [OK]], { isOlder: true });
-    expect(statuses(await client.batchOrders(REQUOTE))).toEqual([504, 504]);
-    expect(seen).toMatchObject({ days: [undefined], bodies: [expect.stringContaining('"cancelAll":{}')] });
   });
 
   test('never changes places with an order', async () => {

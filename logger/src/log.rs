@@ -36,9 +36,6 @@ pub trait Log {
     /// Writes the staged messages as one batch. They must not be acknowledged before this call.
     fn write_staged(&mut self) {}
 
-    /// Lets the log store messages in their packed form, which earlier releases cannot read.
-    fn start_packing(&mut self) {}
-
     /// Returns the message that covers this sequence number, if the log holds it.
     fn get(&self, number: u64) -> Option<&[u8]>;
 
@@ -115,10 +112,6 @@ impl Log for Journal {
 
     fn write_staged(&mut self) {
         Journal::write_staged(self);
-    }
-
-    fn start_packing(&mut self) {
-        Journal::start_packing(self);
     }
 
     fn get(&self, number: u64) -> Option<&[u8]> {

@@ -454,8 +454,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             | Message::Leader(_)
             | Message::IncarnationIssued(_)
             | Message::Granted(_)
-            | Message::Reserved(_)
-            | Message::ActiveRules(_) => {
+            | Message::Reserved(_) => {
                 inbox.push((from, message));
             }
             Message::HotEngine(_) | Message::Disputes(_) | Message::MulticastsOnRequest => {
@@ -472,9 +471,6 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
                 Message::Granted(grant) => self.handle_granted(grant)?,
                 Message::Reserved(reserved) => self.reserved = Some(reserved),
-                Message::ActiveRules(rules) if rules.overwrites_promises() => {
-                    self.promise_store.begin_overwriting(&self.state).context("cannot store the promise")?;
-                }
                 Message::Heartbeat(heartbeat) => self.handle_engine_heartbeat(now, from, &heartbeat),
                 other => self.events.iter_mut().for_each(|events| events.handle_message(&other)),
             }
@@ -781,13 +777,6 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
             work += events
                 .poll(now, committed, &|cause| frames.cause_status(cause))
                 .context("the journal of events")?;
-        }
-        // A logger does not know the active rules, but publishers pack messages only once the rules allow it.
-        if frames.stream().has_received_packed()
-            || events.as_ref().is_some_and(|it| it.stream().has_received_packed())
-        {
-            frames.log_mut().start_packing();
-            events.iter_mut().for_each(|events| events.journal_mut().start_packing());
         }
         work += repair.poll(frames, events.as_ref())?;
         work += self.send_heartbeat(now);

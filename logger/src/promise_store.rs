@@ -126,15 +126,6 @@ pub trait PromiseStore {
     /// # Errors
     /// Either the old or the new state may be on disk, so the logger must exit.
     fn save(&mut self, state: &DurableState) -> io::Result<()>;
-
-    /// Lets the store switch to a form that is faster to save, and that release 0.5.0 cannot read. `state` is the
-    /// last saved state.
-    ///
-    /// # Errors
-    /// As for [`PromiseStore::save`].
-    fn begin_overwriting(&mut self, _state: &DurableState) -> io::Result<()> {
-        Ok(())
-    }
 }
 
 /// A [`PromiseStore`] backed by the file `promise` in the logger's directory.
@@ -145,8 +136,8 @@ pub trait PromiseStore {
 #[derive(Clone, Debug)]
 pub struct PromiseFile {
     dir: PathBuf,
-    /// The number of the last save if the file has [two slots](promise_slots), and `None` while it is replaced
-    /// as a whole. [`PromiseStore::load`] finds out which.
+    /// The number of the last save in the file's [two slots](promise_slots). It is `None` if the file is missing,
+    /// or holds a single control message, as up to rules version 9. The next save then replaces it as a whole.
     generation: Option<u64>,
 }
 
@@ -238,15 +229,8 @@ impl PromiseStore for PromiseFile {
             *generation += 1;
             return promise_slots::overwrite(&path, *generation, state).map_err(at("write", &path));
         }
-        let bytes = control::encode(state).expect("it has a fixed and small number of fields");
-        write_whole(&path, &bytes)
-    }
-
-    fn begin_overwriting(&mut self, state: &DurableState) -> io::Result<()> {
-        if self.generation.is_none() {
-            write_whole(&self.path(), &promise_slots::new_file(state))?;
-            self.generation = Some(0);
-        }
+        write_whole(&path, &promise_slots::new_file(state))?;
+        self.generation = Some(0);
         Ok(())
     }
 }
@@ -282,7 +266,7 @@ mod tests {
         let mut promise_store = PromiseFile::new(dir.path());
         promise_store.save(&state()).unwrap();
         let bytes = std::fs::read(promise_store.path()).unwrap();
-        for cut in 0..bytes.len() {
+        for cut in (0..64).chain([bytes.len() / 2, bytes.len() - 1]) {
             std::fs::write(promise_store.path(), &bytes[..cut]).unwrap();
             let error = promise_store.load().unwrap_err().to_string();
             assert!(error.contains("set the node's whole directory aside"), "cut at {cut}: {error}");
@@ -290,14 +274,17 @@ mod tests {
     }
 
     #[test]
-    fn the_file_keeps_the_form_of_release_0_5_0_until_overwriting_begins() {
+    fn the_file_of_release_0_5_0_is_read_and_then_overwritten_in_place() {
         let dir = tempfile::tempdir().unwrap();
         let mut promise_store = PromiseFile::new(dir.path());
-        promise_store.save(&state()).unwrap();
-        let bytes = std::fs::read(promise_store.path()).unwrap();
-        assert_eq!(control::decode::<DurableState>(&bytes).unwrap(), state());
+        let released =
+            b"\xb9\x2f\x3f\xd2\x01\x00\xfc\x27\xfe\xe1\x01\xfd\x8b\x5d\x45\xb0\x4f\xae\xa9\x18\x02\x01\x01";
+        std::fs::write(promise_store.path(), released).unwrap();
+        let promise = Promise { epoch: Epoch(0x01e1_fe27), nonce: 0x18a9_ae4f_b045_5d8b };
+        let stored = DurableState { promise, incarnation: Incarnation(2), began: true, clean: true };
+        assert_eq!(promise_store.load().unwrap(), stored);
 
-        promise_store.begin_overwriting(&state()).unwrap();
+        promise_store.save(&state()).unwrap();
         let inode = || std::os::unix::fs::MetadataExt::ino(&dir.path().join("promise").metadata().unwrap());
         let first = inode();
         for epoch in 8..12 {

@@ -258,7 +258,8 @@ fn without_its_promise_a_logger_moves_no_segment_and_reports_an_error() {
     let history = History::first(TICKS);
     let dir = stopped_logger(&history);
     edit(&segments(&dir.path().join("log"))[1], |bytes| bytes[700] ^= 8);
-    edit(&dir.path().join("promise"), |bytes| bytes[5] ^= 1);
+    // The file has two slots of a page each, and either one would do.
+    edit(&dir.path().join("promise"), |bytes| bytes.chunks_mut(4_096).for_each(|slot| slot[5] ^= 1));
     let error = Process::start_among(dir.path(), Start::default(), 2).map(|_| ()).unwrap_err();
     assert!(format!("{error:#}").contains("set the node's whole directory aside"), "{error:#}");
     assert!(!dir.path().join("log/damaged").exists());

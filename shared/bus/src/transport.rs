@@ -17,7 +17,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
-use wire::{Ack, Nanos, NodeId, Rules};
+use wire::{Ack, Nanos, NodeId};
 
 /// Selects the stream and socket implementations that a node uses.
 pub trait Transport {
@@ -84,10 +84,6 @@ pub trait Publication {
 
     /// Mutes or unmutes the publication. While muted, it sends only requested retransmissions.
     fn set_muted(&mut self, muted: bool);
-
-    /// Sets the cluster's active rules version, which determines the datagram features that every receiver is
-    /// known to support. From version 6, datagrams may be padded and bundled (several sent as one).
-    fn set_rules(&mut self, _rules: Rules) {}
 
     /// Resends all frames from `number` on that are still retained.
     fn resend_from(&mut self, number: u64);
@@ -170,12 +166,6 @@ pub trait Subscription {
     /// Takes the latest logger acknowledgement piggybacked on the sequenced stream since the previous call.
     fn take_ack(&mut self) -> Option<Ack> {
         None
-    }
-
-    /// Whether any session has had a datagram with packed messages. That shows that the cluster has activated
-    /// [packing](Rules::packs_messages).
-    fn has_received_packed(&self) -> bool {
-        false
     }
 
     /// The sender's next sequence number, according to the session's most recent packet; `None` until a
@@ -271,9 +261,6 @@ pub trait Socket {
     ) -> io::Result<SendOutcome> {
         self.send_to(bytes, group)
     }
-
-    /// See [`Publication::set_rules`].
-    fn set_rules(&mut self, _rules: Rules) {}
 
     /// Declares the group, if any, to which this socket currently publishes every frame of a stream.
     /// Subscribers on the same thread then need not wake up for other publishers' copies of that stream: see

@@ -301,11 +301,6 @@ impl<S: Subscription> EventReader<S> {
         self.cursor.as_ref().map_or_else(|| self.network.lag(), |it| it.end.saturating_sub(it.next))
     }
 
-    /// See [`Subscription::has_received_packed`]. Every rules version with local events has packing too.
-    pub fn has_received_packed(&self) -> bool {
-        self.local_events > 0 || self.network.has_received_packed()
-    }
-
     /// The time by which [`EventReader::poll`] must be called, even if nothing arrives.
     pub fn next_deadline(&self) -> Option<Nanos> {
         self.network.next_deadline().into_iter().chain(self.due).min()

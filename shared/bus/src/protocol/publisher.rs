@@ -6,7 +6,7 @@
 //! notice if the last frames were lost.
 
 use crate::batch::{
-    BatchLimits, DEFAULT_MAX_DATAGRAM, DatagramBatch, Destination, MAX_BATCH_SEGMENTS, Transmit,
+    BatchLimits, DEFAULT_MAX_DATAGRAM, DatagramBatch, DatagramForm, Destination, MAX_BATCH_SEGMENTS, Transmit,
 };
 use crate::buffers::FrameRing;
 use crate::mold::{END_OF_SESSION, MAX_COUNT, RequestPacket};
@@ -44,12 +44,14 @@ pub struct PublisherConfig {
     pub keeps_bursts: bool,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,
+    /// Whether datagrams are padded and packed.
+    pub form: DatagramForm,
     /// Time without traffic after which a heartbeat is sent, in ns.
     pub heartbeat_ns: u64,
 }
 
 impl PublisherConfig {
-    /// The defaults: start at frame 1, retain 65,536 frames (16 MiB), use 1,472-byte datagrams, and send a
+    /// The defaults: start at frame 1, retain 65,536 frames (16 MiB), use standard 1,472-byte datagrams, and send a
     /// heartbeat after 10 ms of silence.
     #[must_use]
     pub const fn new(session: Session) -> Self {
@@ -60,6 +62,7 @@ impl PublisherConfig {
             max_long_bytes: usize::MAX,
             keeps_bursts: false,
             max_datagram: DEFAULT_MAX_DATAGRAM,
+            form: DatagramForm::Standard,
             heartbeat_ns: 10_000_000,
         }
     }
@@ -139,7 +142,10 @@ impl Publisher {
             burst_kept_until: Nanos(0),
             muted: false,
             ended: false,
-            limits: BatchLimits::new(config.max_datagram, MAX_BATCH_SEGMENTS),
+            limits: BatchLimits {
+                form: config.form,
+                ..BatchLimits::new(config.max_datagram, MAX_BATCH_SEGMENTS)
+            },
             heartbeat_ns: config.heartbeat_ns,
             heartbeat_at: Nanos(0),
             heartbeat_due: false,
@@ -336,18 +342,6 @@ impl Publisher {
     pub fn set_max_segments(&mut self, max_segments: usize) {
         self.limits.max_segments = max_segments.clamp(1, MAX_BATCH_SEGMENTS);
         self.repairs.set_max_segments(max_segments);
-    }
-
-    /// Sets whether nearly full datagrams are padded to equal length, so that more fit in one GSO batch.
-    /// Earlier releases cannot read padded datagrams.
-    pub fn set_padding(&mut self, pads: bool) {
-        self.limits.pads = pads;
-    }
-
-    /// Sets whether live frames, which must then be valid messages, may be sent in their
-    /// [packed form](packing). Earlier releases cannot read that.
-    pub fn set_packing(&mut self, packs: bool) {
-        self.limits.packs = packs;
     }
 
     /// The MoldUDP64 session name in its wire encoding.

@@ -53,7 +53,6 @@ pub struct Receiver {
     /// The sender's next sequence number, according to the most recent packet.
     announced_next: Option<u64>,
     is_damaged: Option<fn(&[u8]) -> bool>,
-    has_received_packed: bool,
     stats: ReceiverStats,
 }
 
@@ -68,7 +67,6 @@ impl Receiver {
             last_received: None,
             announced_next: None,
             is_damaged: None,
-            has_received_packed: false,
             stats: ReceiverStats::default(),
         }
     }
@@ -131,7 +129,6 @@ impl Receiver {
             self.stats.malformed += 1;
             return DatagramKind::Malformed;
         };
-        self.has_received_packed |= packed.is_some();
         let count = match packet.kind() {
             PacketKind::Blocks(count) => u64::from(count),
             PacketKind::Fragment => 1,
@@ -237,12 +234,6 @@ impl Receiver {
     #[must_use]
     pub const fn announced_next(&self) -> Option<u64> {
         self.announced_next
-    }
-
-    /// Whether any session has had a valid packet with packed messages.
-    #[must_use]
-    pub const fn has_received_packed(&self) -> bool {
-        self.has_received_packed
     }
 
     /// The MoldUDP64 session name in its wire encoding.

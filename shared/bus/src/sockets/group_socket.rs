@@ -12,7 +12,7 @@ use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
 use std::path::PathBuf;
-use wire::{Nanos, Rules};
+use wire::Nanos;
 
 /// Length of Aeron's message header, and alignment of its frames, in bytes.
 const AERON_FRAME_ALIGNMENT: usize = 32;
@@ -163,10 +163,6 @@ impl Socket for GroupSocket {
         bundling: Bundling,
     ) -> io::Result<SendOutcome> {
         each!(self, socket => Socket::send_bundled(socket, bytes, group, bundling))
-    }
-
-    fn set_rules(&mut self, rules: Rules) {
-        each!(self, socket => Socket::set_rules(socket, rules));
     }
 
     fn set_published_group(&mut self, group: Option<SocketAddr>) {

@@ -20,14 +20,7 @@ thread_local! {
 
 /// The pending bundles of the nodes that share a thread. Clones refer to the same outbox.
 #[derive(Clone, Debug, Default)]
-pub struct Outbox(Arc<Mutex<Content>>);
-
-#[derive(Debug, Default)]
-struct Content {
-    /// Whether all receivers can read bundles.
-    is_allowed: bool,
-    groups: Vec<Waiting>,
-}
+pub struct Outbox(Arc<Mutex<Vec<Waiting>>>);
 
 /// The datagrams for one group.
 #[derive(Debug)]
@@ -59,23 +52,17 @@ impl Outbox {
 
     /// Sends all pending bundles.
     pub fn flush(&self) {
-        lock(&self.0).groups.iter_mut().for_each(Waiting::flush);
+        lock(&self.0).iter_mut().for_each(Waiting::flush);
     }
 }
 
-fn with_content<R>(change: impl FnOnce(&mut Content) -> R) -> Option<R> {
+fn with_groups<R>(change: impl FnOnce(&mut Vec<Waiting>) -> R) -> Option<R> {
     OF_THREAD.with(|outbox| outbox.get().map(|outbox| change(&mut lock(&outbox.0))))
-}
-
-/// Enables bundling on this thread. Call it only once all receivers run a release that can read bundles.
-pub(crate) fn allow_bundles() {
-    with_content(|content| content.is_allowed = true);
 }
 
 /// Tries to add a datagram to a bundle. If this returns `false`, the caller must send the datagram itself.
 pub(crate) fn add(writer: &Writer, datagram: &[u8], group: SocketAddr, bundling: Bundling) -> bool {
-    let added = with_content(|Content { is_allowed, groups }| match bundling {
-        _ if !*is_allowed => false,
+    let added = with_groups(|groups| match bundling {
         Bundling::Wait { max_len } => {
             let at = groups.iter().position(|waiting| waiting.group == group).unwrap_or_else(|| {
                 groups.push(Waiting { group, max_len, bundle: Bundle::default(), writer: None });
@@ -105,5 +92,5 @@ pub(crate) fn add(writer: &Writer, datagram: &[u8], group: SocketAddr, bundling:
 pub(crate) fn flush_from(writer: &Writer) {
     let is_own =
         |waiting: &&mut Waiting| waiting.writer.as_ref().is_some_and(|other| Arc::ptr_eq(other, writer));
-    with_content(|content| content.groups.iter_mut().filter(is_own).for_each(Waiting::flush));
+    with_groups(|groups| groups.iter_mut().filter(is_own).for_each(Waiting::flush));
 }

@@ -22,7 +22,6 @@ use std::io;
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::{Arc, Mutex};
-use wire::Rules;
 
 /// Result of a send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -334,12 +333,6 @@ impl Socket for DatagramSocket {
             return Ok(SendOutcome::Sent);
         }
         self.send_through_kernel(&Transmit { to: Destination::Group, bytes, segment_len: bytes.len() }, group)
-    }
-
-    fn set_rules(&mut self, rules: Rules) {
-        if rules.bundles_datagrams() {
-            outbox::allow_bundles();
-        }
     }
 
     fn set_published_group(&mut self, group: Option<SocketAddr>) {

@@ -3,7 +3,9 @@
 use crate::support::*;
 use journal::{History, Journal, JournalError, Sealing, SegmentScrub, Stream, Tail, read_seals};
 use std::path::Path;
-use wire::{Frame, Position};
+use wire::command::RulesVersion;
+use wire::frame::{self, Origin};
+use wire::{Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Rules, SourceSeq};
 
 const RECORDS: u64 = 300;
 
@@ -35,6 +37,23 @@ fn packing_starts_with_the_next_segment_and_goes_on_after_a_restart() {
     assert!(contents(&journal) == messages);
     assert!(matches!(versions(dir.path())[..], [1, 2, 2, .., 2]));
     assert!(journal.bytes() < padded(&messages).len() as u64 * 4 / 5);
+}
+
+#[test]
+fn a_restart_before_the_first_packed_segment_does_not_change_the_segments() {
+    let origin = Origin {
+        source: NodeId(3),
+        incarnation: Incarnation(1),
+        source_seq: SourceSeq(1),
+        received: Nanos(5),
+    };
+    let (mut stamper, mut to) = (Stamper::new(), [0; MAX_FRAME_LEN]);
+    let length = frame::write(&mut to, origin, &RulesVersion { rules: Rules(10), reserved: [0; 4] });
+    stamper.last = frame::stamp(&mut to[..length], stamper.last, stamper.epoch, Nanos(5));
+    let dir = tempfile::tempdir().unwrap();
+    open(dir.path(), Stream::Frames).0.append(&to[..length]).unwrap();
+    append_all(&mut open(dir.path(), Stream::Frames).0, &stamper.many(RECORDS));
+    assert!(matches!(versions(dir.path())[..], [1, 2, 2, .., 2]));
 }
 
 #[test]

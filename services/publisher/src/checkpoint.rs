@@ -81,12 +81,11 @@ impl Feed {
         (self.to_display_in, self.defined_count, self.time).save(to);
         (self.day_has_begun, self.cross, self.session).save(to);
         self.last.save(to);
-        // Auction calls are tracked only since rules version 6. Omitting them until then keeps the checkpoint
-        // compatible with earlier releases.
+        // The two optional sections have no marker, and others follow them. A reader infers from the state so far
+        // whether each is present, so `restore` must have the same conditions.
         if self.market.books().market_orders_name_no_price() {
             self.calls.running.save(to);
         }
-        // Earlier releases must be able to read the checkpoint of a cluster that has no contracts.
         if self.lists_contracts() {
             self.final_prices.save(to);
         }

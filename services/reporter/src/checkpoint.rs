@@ -23,13 +23,12 @@ persist_enum!(OrderOutcome { Filled = 1, Cancelled = 2, Expired = 3, Refused = 4
 persist_enum!(Queue { Book = 1, Stops = 2, Close = 3 });
 persist_enum!(HouseAccount { Bank = 1, Fees = 2, Pools = 3 });
 persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3, Contracts = 6 });
-/// The tag for `transfers` rows that include details. Earlier releases wrote rows without them, tagged
-/// [`Table::Transfers`].
+/// The tag of transfers with their details but no settlements, which only stored checkpoints have. The same goes for
+/// the values of [`Table`] other than `Contracts`: they tag rows without any of the additions below.
 const DETAILED_TRANSFERS: u8 = 4;
 /// The tag of orders with their attributes.
 const ATTRIBUTED_ORDERS: u8 = 5;
-/// The tags of trades with their payments, and of transfers with their settlements. Only the rows of a cluster with
-/// contracts get them, so that release 0.5.0 can read the checkpoints of any other.
+/// The tags of trades with their payments, and of transfers with their settlements.
 const PAID_TRADES: u8 = 7;
 const SETTLED_TRANSFERS: u8 = 8;
 
@@ -110,25 +109,12 @@ impl Persist for Transfer {
 impl Persist for FileRows {
     fn save(&self, to: &mut Vec<u8>) {
         match self {
-            Self::Trades(rows) if rows.iter().all(|row| row.payments.is_none()) => {
-                Table::Trades.save(to);
-                rows.iter().map(|row| row.trade).collect::<Vec<_>>().save(to);
-            }
             Self::Trades(rows) => {
                 PAID_TRADES.save(to);
                 rows.save(to);
             }
-            // Release 0.5.0 can read the checkpoint unless an order has attributes.
-            Self::Orders(rows) if rows.iter().all(|row| row.attributes.is_empty()) => {
-                Table::Orders.save(to);
-                rows.iter().map(|row| row.order).collect::<Vec<_>>().save(to);
-            }
             Self::Orders(rows) => {
                 ATTRIBUTED_ORDERS.save(to);
-                rows.save(to);
-            }
-            Self::Transfers(rows) if rows.iter().all(|row| row.settlement.is_none()) => {
-                DETAILED_TRANSFERS.save(to);
                 rows.save(to);
             }
             Self::Transfers(rows) => {
@@ -266,10 +252,7 @@ impl Reporter {
         self.parts.long_ids.drop_at.save(to);
         let of_files = self.parts.files.iter().map(|(folder, file)| (*folder, file.strings.clone()));
         of_files.collect::<Vec<_>>().save(to);
-        // Release 0.5.0 rejects a checkpoint with anything more.
-        if self.record_builder.contracts != ContractContext::default() {
-            self.record_builder.contracts.save(to);
-        }
+        self.record_builder.contracts.save(to);
     }
 
     /// Loads a checkpoint into a reporter that was created with the store's progress and has not applied any
@@ -299,6 +282,35 @@ impl Reporter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::reporter::Settings;
+    use std::collections::BTreeSet;
+
+    /// Restores a state beside the report files with which it was saved.
+    fn restored(state: &[u8]) -> Reporter {
+        let settings = Settings { cluster: 7, open_orders: 1 << 10, trades: 1 << 10, rows: 1_000 };
+        let mut from = Reader::new(state);
+        RecordBuilder::new(settings.open_orders, settings.trades).restore(&mut from).unwrap();
+        let mut reporter = Reporter::new(&settings, from.read().unwrap());
+        reporter.restore(&mut Reader::new(state)).unwrap();
+        reporter
+    }
+
+    #[test]
+    fn the_rows_in_a_checkpoint_of_release_0_5_0_are_read_and_survive_the_next_checkpoint() {
+        let file = include_bytes!("../tests/data/0.5.0.checkpoint");
+        let (_, state) =
+            archive::decode_checkpoint(wire::cluster_id("released-8f8ecb67"), cluster::Role::Reporter, file)
+                .unwrap();
+        let first = restored(&state);
+        let tables: BTreeSet<_> = first.parts.files.keys().map(|folder| folder.table.name()).collect();
+        assert_eq!(tables, BTreeSet::from(["orders", "trades", "transfers"]));
+        let mut saved = Vec::new();
+        first.save(&mut saved);
+        let rows = |reporter: &Reporter| {
+            format!("{:?}", reporter.parts.files.values().map(|file| &file.rows).collect::<Vec<_>>())
+        };
+        assert_eq!(rows(&restored(&saved)), rows(&first));
+    }
 
     #[test]
     fn the_transfers_in_a_checkpoint_of_an_earlier_release_are_read() {

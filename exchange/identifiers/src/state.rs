@@ -8,8 +8,7 @@
 //! 4. Each session (high half) with its participant (low half).
 //! 5. Two words for each file of appended ids ([`AppendedEntry`]).
 //!
-//! Until the cluster's rules let the index append ids, the fifth list is empty and the file has version 2,
-//! which releases up to 0.5.0 read.
+//! The file is written in version 3. Version 2 has the same layout, with an empty fifth list.
 
 use crate::days::Age;
 use crate::storage::damaged;
@@ -18,8 +17,8 @@ use wire::{Chain, Epoch, Outbound, ParticipantId, Position, Seq, SessionId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 const MAGIC: [u8; 8] = *b"LSIDSTA\n";
-const VERSION_OF_HASHED: u32 = 2;
-const VERSION_OF_APPENDING: u32 = 3;
+const OLDEST_VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// How far the index has applied the event stream. The event number alone could not reveal that the log's
 /// history has diverged, so the position of the originating command is kept too.
@@ -58,7 +57,7 @@ const CHECKED_FROM: usize = 16;
 /// The checksum of a whole state file. It starts from another value in each version, so that a damaged
 /// version number is noticed too.
 fn checksum(bytes: &[u8], version: u32) -> u32 {
-    let mut crc = crc32fast::Hasher::new_with_initial(version - VERSION_OF_HASHED);
+    let mut crc = crc32fast::Hasher::new_with_initial(version - OLDEST_VERSION);
     crc.update(&bytes[CHECKED_FROM..]);
     crc.finalize()
 }
@@ -115,8 +114,6 @@ pub(crate) struct SavedState {
     pub(crate) open_orders: Vec<Seq>,
     /// Each session's participant, which owns the ledger ids that the session uses.
     pub(crate) participants: Vec<(SessionId, ParticipantId)>,
-    /// Whether the cluster's rules let the index append ids. Otherwise `appended` is empty.
-    pub(crate) appends_ids: bool,
     pub(crate) appended: Vec<AppendedEntry>,
 }
 
@@ -130,7 +127,7 @@ impl SavedState {
         let AppliedEvents { last, cause } = self.applied;
         let mut header = Header {
             magic: MAGIC,
-            version: if self.appends_ids { VERSION_OF_APPENDING } else { VERSION_OF_HASHED },
+            version: VERSION,
             crc: 0,
             cluster: self.cluster,
             seeds: self.seeds,
@@ -168,8 +165,7 @@ impl SavedState {
 
     pub(crate) fn from_bytes(bytes: &[u8]) -> io::Result<Self> {
         let (header, rest) = Header::read_from_prefix(bytes).map_err(|_| damaged("it is too short"))?;
-        let appends_ids = header.version == VERSION_OF_APPENDING;
-        if header.magic != MAGIC || !appends_ids && header.version != VERSION_OF_HASHED {
+        if header.magic != MAGIC || !(OLDEST_VERSION..=VERSION).contains(&header.version) {
             return Err(damaged("it is of another version, or no such file"));
         }
         if checksum(bytes, header.version) != header.crc {
@@ -211,7 +207,6 @@ impl SavedState {
             day_orders,
             open_orders,
             participants,
-            appends_ids,
             appended,
         })
     }
@@ -240,7 +235,7 @@ mod tests {
         };
         let appended = vec![AppendedEntry { file: run(5, Age::Lasting), length: 8_192 }];
         check(&hashed);
-        check(&SavedState { appends_ids: true, appended, ..hashed });
+        check(&SavedState { appended, ..hashed });
     }
 
     fn check(state: &SavedState) {

@@ -3,7 +3,7 @@
 use crate::history::Step;
 use crate::subject::Subject;
 use identifiers::{IdIndexError, IdLookup, IdOwner, IdStorage, IndexLimits};
-use wire::{ClOrdId, Outbound, ParticipantId, Rules, SessionId};
+use wire::{ClOrdId, Outbound, ParticipantId, SessionId};
 
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 1_024, waiting_tables: 3, filter_bytes: 1 << 20 };
 const SESSION: SessionId = SessionId(1);
@@ -18,9 +18,8 @@ fn ids_of(owner: IdOwner, numbers: impl Iterator<Item = u64>) -> impl Iterator<I
     numbers.map(move |number| (owner, id(number)))
 }
 
-fn under_rules_10(limits: IndexLimits) -> Subject {
+fn with_participant(limits: IndexLimits) -> Subject {
     let mut subject = Subject::new(limits);
-    subject.history.apply(&Step::Activate(Rules(10)));
     subject.history.apply(&Step::Assign { session: 0, participant: 1 });
     subject
 }
@@ -46,7 +45,7 @@ fn reads(subject: &mut Subject, ids: impl Iterator<Item = (IdOwner, ClOrdId)>) -
 
 #[test]
 fn counted_ids_stay_in_one_small_file_of_each_kind_across_restarts() {
-    let mut subject = under_rules_10(LIMITS);
+    let mut subject = with_participant(LIMITS);
     for first in [0, 4_096, 8_192] {
         for owner in [TRADER, PAYER] {
             add(&mut subject, ids_of(owner, first..first + 4_096));
@@ -64,7 +63,7 @@ fn counted_ids_stay_in_one_small_file_of_each_kind_across_restarts() {
 
 #[test]
 fn new_ids_within_the_range_of_appended_ones_need_no_read() {
-    let mut subject = under_rules_10(LIMITS);
+    let mut subject = with_participant(LIMITS);
     add(&mut subject, ids_of(PAYER, (10_000..14_096).chain((20_000..28_192).step_by(2))));
     assert_eq!((subject.ids.size().unwritten, subject.ids.size().files), (0, 1));
     // There is one of these ids for each of the 256 blocks that are dense, and for each that is not.
@@ -76,7 +75,7 @@ fn new_ids_within_the_range_of_appended_ones_need_no_read() {
 
 #[test]
 fn an_id_is_found_at_once_and_not_only_when_its_chunk_ends() {
-    let mut subject = under_rules_10(LIMITS);
+    let mut subject = with_participant(LIMITS);
     for number in (100..200).chain(0..100) {
         add(&mut subject, ids_of(TRADER, number..=number));
         subject.check_ids(ids_of(TRADER, 0..200));
@@ -85,21 +84,20 @@ fn an_id_is_found_at_once_and_not_only_when_its_chunk_ends() {
 }
 
 #[test]
-fn owners_with_few_ids_take_no_more_memory_or_files_than_before_rules_10() {
+fn the_ids_of_owners_with_few_are_hashed() {
     let ids =
         || (0..3).flat_map(|number| (1..=3_000).map(move |n| (IdOwner::Session(SessionId(n)), id(number))));
-    let [before, after] = [Subject::new(LIMITS), under_rules_10(LIMITS)].map(|mut subject| {
-        add(&mut subject, ids());
-        subject.check_ids(ids());
-        subject.ids.size()
-    });
-    assert_eq!(before, after);
+    let mut subject = with_participant(LIMITS);
+    add(&mut subject, ids());
+    subject.check_ids(ids());
+    subject.ids.write_state().unwrap();
+    assert_eq!(subject.runs().len() + 1, subject.disk.file_count(), "only the state file is no run");
 }
 
 #[test]
 fn ascending_ids_are_hashed_once_blocks_have_used_up_their_memory() {
     let limits = IndexLimits { filter_bytes: 64 << 10, ..LIMITS };
-    let mut subject = under_rules_10(limits);
+    let mut subject = with_participant(limits);
     add(&mut subject, ids_of(PAYER, (0..20_480).map(|number| 3 * number)));
     subject.ids.write_state().unwrap();
     let size = subject.ids.size();
@@ -109,7 +107,7 @@ fn ascending_ids_are_hashed_once_blocks_have_used_up_their_memory() {
 
 #[test]
 fn each_day_can_count_from_the_start_and_only_open_orders_keep_their_ids() {
-    let mut subject = under_rules_10(LIMITS);
+    let mut subject = with_participant(LIMITS);
     for day in 0..4 {
         add(&mut subject, ids_of(TRADER, 0..3_000));
         // More orders stay open than one table holds. On one day, the next ends before they are carried over.
@@ -132,7 +130,7 @@ fn each_day_can_count_from_the_start_and_only_open_orders_keep_their_ids() {
 
 #[test]
 fn appended_ids_wait_in_memory_up_to_a_limit_while_the_disk_is_full() {
-    let mut subject = under_rules_10(LIMITS);
+    let mut subject = with_participant(LIMITS);
     add(&mut subject, ids_of(PAYER, 0..1_024));
     subject.disk.set_full(true);
     let full_at = (1_024..10_000).find(|number| {
@@ -151,7 +149,7 @@ fn appended_ids_wait_in_memory_up_to_a_limit_while_the_disk_is_full() {
 fn damage_to_the_appended_file_is_reported_and_never_gives_a_wrong_answer() {
     const FILE: &str = "00000001.ids";
     let with_one_chunk = || {
-        let mut subject = under_rules_10(LIMITS);
+        let mut subject = with_participant(LIMITS);
         add(&mut subject, ids_of(PAYER, 1_000..2_024));
         subject
     };

@@ -1,14 +1,14 @@
 //! An index is copied again and again while it is written. No copy lacks an id.
 
 use crate::history;
-use crate::history::{History, Step};
+use crate::history::History;
 use identifiers::{
     CopiedIndex, CopyError, Directory, IdLookup, IdReader, IndexLimits, OrderIds, PublishedIds, copy_index,
 };
 use proptest::prelude::*;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use wire::{Event, Outbound, Rules, Seq};
+use wire::{Event, Outbound, Seq};
 
 const CLUSTER: u64 = 7;
 /// So small that files are merged and removed all the time.
@@ -55,7 +55,6 @@ proptest! {
         let directory = tempfile::tempdir().unwrap();
         let (source, is_over) = (directory.path().join("ids"), AtomicBool::new(false));
         let mut history = History::default();
-        history.apply(&Step::Activate(Rules(10)));
         let mut ids = open(&source, PublishedIds::default());
         let copies: Vec<(PathBuf, CopiedIndex)> = std::thread::scope(|scope| {
             let copier = scope.spawn(|| {

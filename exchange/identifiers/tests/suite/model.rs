@@ -5,7 +5,7 @@ use crate::history::Step;
 use crate::subject::{CLUSTER, Subject};
 use identifiers::{IdIndexError, IdLookup, IndexLimits, OrderIds, PublishedIds};
 use proptest::prelude::*;
-use wire::{Outbound, Rules, Seq};
+use wire::{Outbound, Seq};
 
 /// So small that everything happens all the time.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 6, waiting_tables: 3, filter_bytes: 256 };
@@ -43,11 +43,8 @@ proptest! {
         acts in prop::collection::vec(act(), 1..150),
         // The smaller limit leaves memory for only one chunk of appended ids.
         filter_bytes in prop::sample::select(vec![LIMITS.filter_bytes, 1 << 16, 1 << 16]),
-        first_rules in 9_u32..=10,
     ) {
         let mut subject = Subject::new(IndexLimits { filter_bytes, ..LIMITS });
-        subject.history.apply(&Step::Activate(Rules(first_rules)));
-        subject.apply_missing();
         for act in acts {
             match act {
                 Act::Step(step) => {
@@ -90,7 +87,8 @@ proptest! {
 fn an_index_with_a_damaged_file_is_set_up_again_from_the_events() {
     let mut subject = Subject::new(LIMITS);
     let add = |subject: &mut Subject, from: u8| {
-        for id in from..from + 20 {
+        // Descending ids are hashed into runs.
+        for id in (from..from + 20).rev() {
             subject.history.apply(&Step::NewOrder { session: 0, id });
         }
         subject.apply_missing();
@@ -98,15 +96,15 @@ fn an_index_with_a_damaged_file_is_set_up_again_from_the_events() {
     };
     add(&mut subject, 0);
     // At the start.
-    for (ending, at) in [("STATE", 20), (".ids", 4_100)] {
-        let name = subject.disk.names().into_iter().find(|name| name.ends_with(ending)).unwrap();
+    for (is_state, at) in [(true, 20), (false, 4_100)] {
+        let name = if is_state { "STATE".to_owned() } else { subject.runs().remove(0) };
         subject.disk.damage(&name, at);
         subject.restart();
         subject.check();
         subject.ids.write_state().unwrap();
     }
     // While it runs: a reader meets a damaged block.
-    let run = subject.disk.names().into_iter().find(|name| name.ends_with(".ids")).unwrap();
+    let run = subject.runs().remove(0);
     subject.disk.damage(&run, 100);
     subject.reader.refresh();
     let found = history::all_ids().map(|(owner, id)| subject.reader.find(owner, id));

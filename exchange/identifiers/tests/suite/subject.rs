@@ -59,6 +59,12 @@ impl Subject {
         }
     }
 
+    /// The names of the files with hashed ids.
+    pub(crate) fn runs(&self) -> Vec<String> {
+        let is_run = |name: &String| name.ends_with(".ids") && !self.disk.bytes(name).starts_with(b"LSIDAPP");
+        self.disk.names().into_iter().filter(is_run).collect()
+    }
+
     /// Looks an id up, and repeats the lookup if it had to wait for the disk.
     pub(crate) fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
         let mut lookups = (0..10).map(|_| self.reader.find(owner, id));

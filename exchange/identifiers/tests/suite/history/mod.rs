@@ -7,7 +7,7 @@ use wire::command::{CommandKind, HoldAction, TransferMode};
 use wire::event::{
     self, Accepted, AccountOpened, CancelReason, Cancelled, CopyOf, DayEnded, EventBody, EventMetadata,
     Filled, HoldResolved, LegPosted, Liquidity, MoneyTransferred, OrderStatus, OrderView, PublishingEngine,
-    RejectReason, Rejected, Replaced, RulesActivated, SessionAssigned, TransferRejected, TransferRepeated,
+    RejectReason, Rejected, Replaced, SessionAssigned, TransferRejected, TransferRepeated,
 };
 use wire::terms::{Side, Terms};
 use wire::*;
@@ -54,7 +54,6 @@ pub(crate) enum Step {
         stride: u8,
         count: u8,
     },
-    Activate(Rules),
     /// The time of a hold is over.
     ExpireHold,
     /// Events of other commands.
@@ -101,7 +100,6 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         5 => (0_u8..2, any::<bool>(), 0..IDS, 1_u8..3, 2_u8..12).prop_map(
             |(session, is_ledger, first, stride, count)| Step::Count { session, is_ledger, first, stride, count }
         ),
-        1 => (9_u32..=10).prop_map(|rules| Step::Activate(Rules(rules))),
         1 => Just(Step::ExpireHold),
         1 => Just(Step::Pass),
     ]
@@ -124,7 +122,6 @@ pub(crate) struct History {
     pub(crate) used: BTreeMap<(IdOwner, ClOrdId), Seq>,
     participants: BTreeMap<SessionId, ParticipantId>,
     open: Vec<(SessionId, OrderView)>,
-    rules: u32,
     seq: Seq,
 }
 
@@ -339,10 +336,6 @@ impl History {
                     let transfer = Step::Request { session, id, outcome: Outcome::Transferred };
                     self.apply(&if is_ledger { transfer } else { Step::NewOrder { session, id } });
                 }
-            }
-            Step::Activate(rules) => {
-                self.rules = self.rules.max(rules.0);
-                self.report(SessionId(0), &RulesActivated { rules: Rules(self.rules), reserved: [0; 4] });
             }
             Step::ExpireHold => self.end_hold(SessionId(1), ClOrdId::default(), HoldAction::Expire),
             Step::Pass => {

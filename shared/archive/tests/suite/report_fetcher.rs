@@ -5,8 +5,9 @@ use archive::{FetchedReports, ReportFetcher, ReportRange, ReportSource};
 use journal::{Journal, Options, Stream};
 use seal::Peer;
 use std::path::Path;
-use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine};
+use wire::event::{EventHeader, PublishingEngine, set_publisher};
 use wire::*;
+use zerocopy::{FromZeros, IntoBytes};
 
 /// Events for sessions 1 to 3 in turn.
 fn event(number: u64) -> Vec<u8> {
@@ -14,18 +15,20 @@ fn event(number: u64) -> Vec<u8> {
 }
 
 fn event_at(number: u64, timestamp: Nanos) -> Vec<u8> {
-    let address = EventMetadata {
+    let body = [1; 8];
+    let header = EventHeader {
+        length: (size_of::<EventHeader>() + body.len()) as u16,
+        kind: prelude::FIRST_EVENT_KIND,
+        version: prelude::VERSION,
         outbound: Outbound(number),
-        cause: Position::GENESIS,
         timestamp,
         session: SessionId((number - 1) as u32 % 3 + 1),
         report: ReportSeq((number - 1) as u32 / 3 + 1),
+        ..EventHeader::new_zeroed()
     };
-    let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
-    let mut to = [0; MAX_FRAME_LEN];
-    let length = event::write(&mut to, address, &body);
-    event::set_publisher(&mut to[..length], PublishingEngine::default());
-    to[..length].to_vec()
+    let mut bytes = [header.as_bytes(), &body].concat();
+    set_publisher(&mut bytes, PublishingEngine::default());
+    bytes
 }
 
 fn journal(logger: &Logger) -> Journal {

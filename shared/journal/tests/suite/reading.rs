@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine, set_publisher};
+use wire::event::{EventMetadata, PublishingEngine};
 use wire::*;
 
 fn position(messages: &[Vec<u8>], number: u64) -> Position {
@@ -267,11 +267,7 @@ fn events(sessions: &[u32]) -> Vec<Vec<u8>> {
             session: SessionId(*session),
             report: ReportSeq(report),
         };
-        let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
-        let mut to = [0; MAX_FRAME_LEN];
-        let length = event::write(&mut to, address, &body);
-        set_publisher(&mut to[..length], PublishingEngine::default());
-        to[..length].to_vec()
+        crate::support::event_with(address, PublishingEngine::default(), 0x90, &[1; 8])
     };
     sessions.iter().enumerate().map(event).collect()
 }

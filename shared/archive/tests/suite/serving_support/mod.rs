@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tempfile::TempDir;
-use wire::command::{CancelOrder, Side, Tick};
+use wire::command::Tick;
 use wire::frame::{self, Origin};
 use wire::*;
 
@@ -32,19 +32,10 @@ pub(crate) fn frames(count: usize) -> Vec<Vec<u8>> {
             source_seq: SourceSeq(nth as u64),
             received: Nanos(5),
         };
-        let cancel = CancelOrder {
-            session: SessionId(1),
-            client_seq: 2,
-            instrument: InstrumentId(1),
-            side: Side::Buy,
-            reserved: [0; 3],
-            cl_ord_id: ClOrdId::new(format!("order-{nth}").as_bytes()).unwrap(),
-            orig_cl_ord_id: ClOrdId::new(&[b'x'; 20]).unwrap(),
-        };
         let length = if nth % 2 == 0 {
             frame::write(&mut to, origin, &Tick {})
         } else {
-            frame::write(&mut to, origin, &cancel)
+            frame::write_any(&mut to, origin, 0x21, format!("{nth:>56}").as_bytes())
         };
         last = frame::stamp(&mut to[..length], last, Epoch(1), Nanos(nth as u64));
         to[..length].to_vec()

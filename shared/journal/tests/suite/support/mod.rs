@@ -4,10 +4,11 @@
 use journal::{Journal, JournalError, Opened, Options, Stream};
 use std::fs;
 use std::path::{Path, PathBuf};
-use wire::command::{CancelOrder, InstrumentTerms, NewOrder, Side, Terms, Tick};
-use wire::event::{EventMetadata, GatewayOpened, InstrumentDefined, PublishingEngine, set_publisher};
+use wire::command::Tick;
+use wire::event::{EVENT_HEADER_LEN, EventHeader, EventMetadata, PublishingEngine, set_publisher};
 use wire::frame::{self, Origin, stamp};
 use wire::*;
+use zerocopy::{FromZeros, IntoBytes};
 
 pub(crate) const SEGMENT: u64 = 4096;
 pub(crate) const HEADER: usize = journal::HEADER_LEN;
@@ -28,6 +29,14 @@ pub(crate) fn open(dir: &Path, stream: Stream) -> (Journal, Opened) {
 
 pub(crate) fn try_open(dir: &Path, options: Options) -> Result<(Journal, Opened), JournalError> {
     Journal::open(dir, &options, &mut |_| {})
+}
+
+/// A body of `len` bytes, which are zero but for these fields at their offsets. The journal reads no bodies, but
+/// the samples in `tests/data` hold the messages that this file makes.
+fn body(len: usize, fields: &[(usize, &[u8])]) -> Vec<u8> {
+    let mut body = vec![0; len];
+    fields.iter().for_each(|(at, field)| body[*at..][..field.len()].copy_from_slice(field));
+    body
 }
 
 /// Stamps commands of several lengths as one sequence.
@@ -51,31 +60,16 @@ impl Stamper {
             source_seq: SourceSeq(shape),
             received: Nanos(5),
         };
-        let name = ClOrdId::new(format!("order-{shape}").as_bytes()).unwrap();
+        let (name, quantity) = (format!("order-{shape}").into_bytes(), (shape + 1).to_le_bytes());
+        let start: (usize, &[u8]) = (0, &[1, 0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 1]);
         let length = match shape % 3 {
             0 => frame::write(&mut to, origin, &Tick {}),
             1 => {
-                let order = NewOrder {
-                    session: SessionId(1),
-                    client_seq: 2,
-                    terms: Terms::limit(InstrumentId(1), Side::Buy, Price(10_050), Qty(shape + 1)),
-                    cl_ord_id: name,
-                    account: AccountId(0x0101_0101),
-                };
-                frame::write(&mut to, origin, &order)
+                let fields =
+                    [start, (13, &[2, 1]), (20, &[0x42, 0x27]), (28, &quantity), (68, &name), (88, &[1; 4])];
+                frame::write_any(&mut to, origin, 0x20, &body(92, &fields))
             }
-            _ => {
-                let cancel = CancelOrder {
-                    session: SessionId(1),
-                    client_seq: 2,
-                    instrument: InstrumentId(1),
-                    side: Side::Buy,
-                    reserved: [0; 3],
-                    cl_ord_id: name,
-                    orig_cl_ord_id: ClOrdId::new(&[b'x'; 20]).unwrap(),
-                };
-                frame::write(&mut to, origin, &cancel)
-            }
+            _ => frame::write_any(&mut to, origin, 0x21, &body(56, &[start, (16, &name), (36, &[b'x'; 20])])),
         };
         let now = Nanos(1_700_000_000_000_000_000 + self.last.seq.0 * 1_000);
         self.last = stamp(&mut to[..length], self.last, self.epoch, now);
@@ -106,8 +100,33 @@ impl Stamper {
     }
 }
 
+/// An event of this kind and body, with its checksum.
+pub(crate) fn event_with(
+    metadata: EventMetadata,
+    engine: PublishingEngine,
+    kind: u8,
+    body: &[u8],
+) -> Vec<u8> {
+    let EventMetadata { outbound, cause, timestamp, session, report } = metadata;
+    let header = EventHeader {
+        length: (EVENT_HEADER_LEN + body.len()) as u16,
+        kind,
+        version: prelude::VERSION,
+        outbound,
+        cause_seq: cause.seq,
+        cause_chain: cause.chain,
+        cause_epoch: cause.epoch,
+        session,
+        timestamp,
+        report,
+        ..EventHeader::new_zeroed()
+    };
+    let mut bytes = [header.as_bytes(), body].concat();
+    set_publisher(&mut bytes, engine);
+    bytes
+}
+
 pub(crate) fn event(number: u64) -> Vec<u8> {
-    let mut to = [0; MAX_FRAME_LEN];
     let address = EventMetadata {
         outbound: Outbound(number),
         cause: Position { epoch: Epoch(1), seq: Seq(number), chain: Chain(number * 7) },
@@ -115,18 +134,14 @@ pub(crate) fn event(number: u64) -> Vec<u8> {
         session: SessionId(0),
         report: ReportSeq(0),
     };
-    let length = if number.is_multiple_of(2) {
-        let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
-        wire::event::write(&mut to, address, &body)
+    let engine = PublishingEngine { epoch: Epoch(1), term: Term(1), node: NodeId(9) };
+    if number.is_multiple_of(2) {
+        event_with(address, engine, 0x90, &[1, 0, 0, 0, 2, 0, 0, 0])
     } else {
-        let symbol = Symbol::new(b"ACME").unwrap();
-        let body = InstrumentDefined {
-            terms: InstrumentTerms::plain(InstrumentId(1), symbol, 2, Price(5), Qty(10)),
-        };
-        wire::event::write(&mut to, address, &body)
-    };
-    set_publisher(&mut to[..length], PublishingEngine { epoch: Epoch(1), term: Term(1), node: NodeId(9) });
-    to[..length].to_vec()
+        let fields: [(usize, &[u8]); 4] =
+            [(0, &[1, 0, 0, 0, 0, 0, 2, 0, 5]), (16, &[10]), (24, b"ACME"), (80, &[1, 4])];
+        event_with(address, engine, 0xC0, &body(92, &fields))
+    }
 }
 
 pub(crate) fn append_all(journal: &mut Journal, messages: &[Vec<u8>]) {

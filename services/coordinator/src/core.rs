@@ -25,7 +25,9 @@
 //! - Nothing is persisted. Steps are idempotent, so any coordinator may repeat them in any order.
 
 use crate::fence::{PairState, Stop, View};
+use backon::{BackoffBuilder, ExponentialBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 use transit::{
     Entries, Instruction, Link, Listed, Listing, Outcome, PartnerListing, PartnerPoll, Poll, Position, Share,
     Step, StepResult, Token, derived_id,
@@ -47,6 +49,8 @@ const RESCAN_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
 const FIRST_RETRY: Nanos = Nanos::from_millis(50);
 /// The maximum retry delay for a step.
 const LAST_RETRY: Nanos = Nanos(10 * Nanos::SECOND.0);
+/// More doublings than it takes from `FIRST_RETRY` to `LAST_RETRY`. It bounds the work of computing a delay.
+const MAX_DOUBLINGS: usize = 16;
 /// The maximum retry delay for a poll.
 const LAST_POLL_RETRY: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// After this many consecutive failed polls, a cluster counts as down and its transfers are dropped from
@@ -637,5 +641,12 @@ impl Coordinator {
 }
 
 fn retry_pause(failures: u32) -> Nanos {
-    Nanos(FIRST_RETRY.0 << failures.min(16)).min(LAST_RETRY)
+    let pauses = ExponentialBuilder::new()
+        .with_min_delay(Duration::from_nanos(FIRST_RETRY.0))
+        .with_max_delay(Duration::from_nanos(LAST_RETRY.0))
+        .with_max_times(MAX_DOUBLINGS);
+    pauses
+        .build()
+        .nth(failures as usize)
+        .map_or(LAST_RETRY, |pause| Nanos::from_millis(pause.as_millis() as u64))
 }

@@ -6,6 +6,7 @@ use crate::core::{Action, Answer, Request};
 use crate::http::{HttpRequest, Response, WebNodes};
 use crate::unfenced;
 use futures_util::future::join_all;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -74,7 +75,7 @@ pub(crate) async fn ask(web_nodes: &WebNodes, action: &Action) -> Answer {
             None => Err(Answer::none("the name of a cluster is too long for a transit account")),
         },
         Action::Entries { cluster, after } => {
-            let query: String = cluster.bytes().map(|byte| format!("%{byte:02X}")).collect();
+            let query = utf8_percent_encode(cluster, NON_ALPHANUMERIC);
             let path = format!("/v1/wallet/links/entries?cluster={query}&after={after}");
             let response = send(web_nodes, &HttpRequest { method: "GET", path, body: Value::Null }).await;
             response.and_then(read).map(Answer::Entries)

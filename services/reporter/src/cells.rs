@@ -128,7 +128,7 @@ impl Cell for Metadata<'_> {
         let text = String::from_utf8_lossy(self.0);
         column.unicode(&text);
         if text.as_bytes() != self.0 {
-            column.note_exact(&self.0.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+            column.note_exact(&hex::encode(self.0));
         }
     }
 }

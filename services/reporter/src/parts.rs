@@ -21,6 +21,7 @@ use crate::records::{AttributedOrder, Record, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
 use follower::EventPosition;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::ops::Bound;
@@ -73,6 +74,9 @@ pub(crate) struct Folder {
     pub(crate) symbol: Option<Symbol>,
 }
 
+/// The bytes of a symbol that are percent-encoded in a folder's name. Stored reports depend on this set.
+const ESCAPED_IN_FOLDERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
 impl fmt::Display for Folder {
     /// Formats the folder as a Hive partition path. Orders without a symbol go to Hive's default partition.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -81,15 +85,7 @@ impl fmt::Display for Folder {
         match symbol {
             _ if matches!(table, Table::Transfers | Table::Contracts) => Ok(()),
             None => f.write_str("/symbol=__HIVE_DEFAULT_PARTITION__"),
-            Some(symbol) => {
-                f.write_str("/symbol=")?;
-                symbol.as_bytes().iter().try_for_each(|byte| match byte {
-                    b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' => {
-                        write!(f, "{}", char::from(*byte))
-                    }
-                    other => write!(f, "%{other:02X}"),
-                })
-            }
+            Some(symbol) => write!(f, "/symbol={}", percent_encode(symbol.as_bytes(), ESCAPED_IN_FOLDERS)),
         }
     }
 }

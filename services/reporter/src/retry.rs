@@ -1,5 +1,6 @@
 //! Exponential backoff with rate-limited logging.
 
+use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use node::{Clock, Shutdown};
 use std::time::Duration;
 use wire::Nanos;
@@ -20,13 +21,14 @@ pub(crate) struct Retry {
     first_failure: Option<Nanos>,
     /// The time of the last log line.
     logged_at: Option<Nanos>,
-    next_pause: Duration,
+    pauses: ExponentialBackoff,
 }
 
 impl Retry {
     /// Creates a state without failures.
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, first_failure: None, logged_at: None, next_pause: FIRST_PAUSE }
+        let pauses = ExponentialBuilder::new().with_min_delay(FIRST_PAUSE).with_max_delay(MAX_PAUSE);
+        Self { clock, first_failure: None, logged_at: None, pauses: pauses.without_max_times().build() }
     }
 
     /// Records a failure. Returns whether it should be logged.
@@ -52,15 +54,14 @@ impl Retry {
         failed
     }
 
-    /// Sleeps for the current backoff or until shutdown, then doubles the backoff.
+    /// Sleeps for the next pause of the backoff, or until shutdown.
     pub(crate) fn pause(&mut self, shutdown: &Shutdown) {
-        let mut left = self.next_pause;
+        let mut left = self.pauses.next().unwrap_or(MAX_PAUSE);
         while !left.is_zero() && !shutdown.requested() {
             let pause = left.min(POLL_INTERVAL);
             std::thread::park_timeout(pause);
             left -= pause;
         }
-        self.next_pause = (self.next_pause * 2).min(MAX_PAUSE);
     }
 }
 

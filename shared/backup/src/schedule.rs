@@ -6,6 +6,7 @@
 use crate::place;
 use crate::segments::{Damaged, OtherLog};
 use anyhow::Context;
+use backon::{BackoffBuilder, ExponentialBuilder};
 use node::configuration::BackupSchedule;
 use node::metrics::Gauge;
 use node::{Clock, Configuration, Started, health};
@@ -17,7 +18,7 @@ use wire::Nanos;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The delay before a failed backup is retried. It doubles after each failure, up to the backup interval.
-const FIRST_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
+const FIRST_RETRY: Duration = Duration::from_secs(5);
 /// The backup thread's `nice` value, so that threads serving clients take priority.
 const NICE: i32 = 10;
 
@@ -131,7 +132,9 @@ impl Runner {
         // `turn` selects which old segments to re-verify. Derive it from the clock, so that a supervisor that
         // takes over does not check the same segments again.
         let mut turn = self.clock.now().0 / every.0;
-        let (mut due, mut retry) = (Nanos(0), FIRST_RETRY);
+        let backoff = ExponentialBuilder::new().with_min_delay(FIRST_RETRY).without_max_times();
+        let backoff = backoff.with_max_delay(Duration::from_nanos(every.0));
+        let (mut due, mut pauses) = (Nanos(0), backoff.build());
         while let Some(is_active) =
             self.is_active.upgrade().map(|is_active| is_active.load(Ordering::Relaxed))
         {
@@ -163,7 +166,7 @@ impl Runner {
                             turn += 1;
                         }
                     }
-                    (due, retry) = (now.saturating_add(*every), FIRST_RETRY);
+                    (due, pauses) = (now.saturating_add(*every), backoff.build());
                 }
                 Err(error) => {
                     if error.is::<Damaged>() {
@@ -173,11 +176,12 @@ impl Runner {
                         self.of_other_log.set(1);
                     }
                     tracing::error!("the scheduled backup has failed, and is tried again: {error:#}");
-                    due = self.clock.now().saturating_add(retry.min(*every));
                     // Looking for the first backup costs little, and the operator should soon see the warning go.
-                    if !error.is::<NoBackup>() {
-                        retry = Nanos(retry.0 * 2).min(*every);
+                    if error.is::<NoBackup>() {
+                        pauses = backoff.build();
                     }
+                    let pause = pauses.next().map_or(*every, |pause| Nanos(pause.as_nanos() as u64));
+                    due = self.clock.now().saturating_add(pause);
                 }
             }
         }

@@ -335,12 +335,8 @@ mod tests {
     /// Computed from `docs/internals/wire.md` with Python's `cryptography` and `blake3`.
     #[test]
     fn an_encrypted_datagram_has_the_documented_bytes() {
-        let hex = sealed(&mut encrypting(5), NOW, b"order")
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect::<Vec<_>>();
         assert_eq!(
-            hex.concat(),
+            hex::encode(sealed(&mut encrypting(5), NOW, b"order")),
             "03aabee5cd05000000000019790010a5d4e800008046157dd70d8a7bace55a96b7e998050d"
         );
     }

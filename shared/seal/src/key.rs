@@ -22,7 +22,11 @@ impl Key {
     /// used for sending.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        match text.split_whitespace().map(wire::hexadecimal).collect::<Option<Vec<_>>>()?[..] {
+        match text
+            .split_whitespace()
+            .map(|digits| hex::FromHex::from_hex(digits).ok())
+            .collect::<Option<Vec<_>>>()?[..]
+        {
             [own] => Some(Self::new(own)),
             [own, other] => Some(Self { own, also_accepted: Some(other) }),
             _ => None,

@@ -148,7 +148,7 @@ impl ExchangeState {
         Some(owner)
     }
 
-    /// The participants whose changes a checkpoint lacks because it was written before rules 10. Such a
+    /// The participants whose changes a checkpoint lacks because an earlier release wrote it. Such a
     /// checkpoint has accounts that were opened or changed, but no log of changes at all.
     pub(crate) fn owners_without_account_changes(&self) -> BTreeSet<ParticipantId> {
         let (accounts, mut owners) = (&self.wallet.accounts, BTreeSet::new());

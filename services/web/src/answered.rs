@@ -8,7 +8,7 @@
 use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
 use crate::order_attributes::AttributedTerms;
-use crate::pending::{AveragePrice, OrderReport};
+use crate::pending::OrderReport;
 use crate::state::{ExchangeState, entered_as};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,10 +49,8 @@ impl KnownOrder {
         self.json.quantity = self.decimals.qty_text(self.order.terms.qty);
         self.json.filled_quantity = self.decimals.qty_text(report.filled);
         self.json.remaining_quantity = self.decimals.qty_text(report.open);
-        self.json.average_price = (report.filled > Qty(0)).then(|| match &report.average {
-            AveragePrice::Text(text) => text.clone(),
-            AveragePrice::Of(notional) => average_price(*notional, report.filled, self.decimals.price),
-        });
+        self.json.average_price = (report.filled > Qty(0))
+            .then(|| average_price(report.notional, report.filled, self.decimals.price));
         self.json.status = Status::from(report.status);
         self.json.set_cancel_reason(report.cancel_reason);
     }

@@ -5,7 +5,7 @@ use crate::api::wallet::probes::Probes;
 use crate::api::{BatchParsers, RequestQueue};
 use crate::deadlines::Deadlines;
 use crate::feed::Channels;
-use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
+use crate::idempotency::ClOrdIdGenerator;
 use crate::keys::ApiKeys;
 use crate::rate_limit::RateLimiter;
 use crate::router::OrderRouter;
@@ -50,7 +50,6 @@ pub(crate) struct App {
     pub(crate) reader: tokio::runtime::Handle,
     /// Generates ClOrdIDs for requests without an Idempotency-Key.
     pub(crate) cl_ord_ids: ClOrdIdGenerator,
-    pub(crate) hashed_keys: Arc<HashedKeys>,
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) monitor: RequestMonitor,
     pub(crate) batch_parsers: BatchParsers,

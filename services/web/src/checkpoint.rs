@@ -2,7 +2,7 @@
 //! much of each had been written.
 
 use crate::history::{Checksums, LogKey, Owner, RecordLog};
-use crate::idempotency::ExecutedRequests;
+use crate::idempotency::{ExecutedRequests, KeyEncoding};
 use crate::ledger::{Currency, Ledger};
 use crate::state::{ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
@@ -179,7 +179,7 @@ impl ExchangeState {
     pub(crate) fn save(&self, to: &mut Vec<u8>) {
         self.save_without_additions(to);
         self.wallet.save_additions(to);
-        self.save_logs(&self.history.tails, to);
+        self.history.tails.save(to);
         self.history.missing_until.save(to);
         self.wallet.sent.links.save(to);
         self.keyring.save(to);
@@ -190,10 +190,10 @@ impl ExchangeState {
         self.directory.save(to);
         self.wallet.custodians.save(to);
         self.wallet.long_names.save(to);
-        self.has_any_ids.save(to);
+        (self.key_encoding == KeyEncoding::Any).save(to);
         self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
         self.directory.rules_7.save(to);
-        self.save_logs(&self.history.checksums(), to);
+        self.history.checksums().save(to);
         self.wallet.transfers.checksums().save(to);
         let references = &self.wallet.references;
         references.save(to);
@@ -207,23 +207,9 @@ impl ExchangeState {
         self.attributes.save(to);
         self.ledger.deposited_shares.save(to);
         self.ledger.turnover.save(to);
-        if self.rules.extends_web_checkpoints() {
-            self.wallet.value_dates.save(to);
-            self.ledger.contracts.save(to);
-            self.positions.save(to);
-        }
-    }
-
-    /// Serializes a table of logs. While a rollback to 0.5.0 is possible, the changes
-    /// of accounts are left out, because that release would reject the whole checkpoint. A restarted node then
-    /// rebuilds them.
-    fn save_logs<V: Persist>(&self, logs: &BTreeMap<LogKey, V>, to: &mut Vec<u8>) {
-        let is_saved = |key: &LogKey| {
-            self.rules.extends_web_checkpoints()
-                || !matches!(key, LogKey::AccountChanges(_) | LogKey::AccountMetadata(_))
-        };
-        let saved: Vec<_> = logs.iter().filter(|(key, _)| is_saved(key)).collect();
-        persist::write_map(to, saved.into_iter());
+        self.wallet.value_dates.save(to);
+        self.ledger.contracts.save(to);
+        self.positions.save(to);
     }
 
     /// Serializes the first part of a checkpoint, which is all that older checkpoints contain. (The history
@@ -237,9 +223,10 @@ impl ExchangeState {
         self.wallet.save(to);
         self.place.save(to);
         self.executed.save(to);
-        self.save_logs(&self.history.logs, to);
+        self.history.logs.save(to);
         self.corrections.save(to);
-        (self.knows_long_ids, self.has_long_ids).save(to);
+        (self.next_key_encoding != KeyEncoding::Printable, self.key_encoding != KeyEncoding::Printable)
+            .save(to);
         self.wallet.accounts.moved.save(to);
         self.history.time.save(to);
         self.history.resets.save(to);
@@ -315,7 +302,11 @@ impl ExchangeState {
         self.executed = from.read()?;
         self.history.logs = from.read()?;
         self.corrections = from.read()?;
-        (self.knows_long_ids, self.has_long_ids) = from.read()?;
+        let (allows_long_ids, has_long_ids) = from.read()?;
+        // Old checkpoints lack the rules version. Their books know whether version 6 is active, which allows any id.
+        let allows_any_id = self.market.books().market_orders_name_no_price();
+        self.next_key_encoding = KeyEncoding::best(allows_long_ids, allows_any_id);
+        let mut has_any_ids = false;
         // Checkpoints from earlier releases end before one of the following sections.
         if !from.is_empty() {
             self.wallet.accounts.moved = from.read()?;
@@ -340,7 +331,7 @@ impl ExchangeState {
             (self.keyring, self.serves_customers) = from.read()?;
             (self.ledger.markets, self.ledger.by_owner) = from.read()?;
             (self.ledger.house, self.directory) = from.read()?;
-            (self.wallet.custodians, self.wallet.long_names, self.has_any_ids) = from.read()?;
+            (self.wallet.custodians, self.wallet.long_names, has_any_ids) = from.read()?;
             let has_all = self.has_past_of_own_tokens(&from.read::<Vec<_>>()?);
             ensure!(has_all, "it does not have what a new API key did at other web nodes");
             if !from.is_empty() {
@@ -355,6 +346,7 @@ impl ExchangeState {
                 is_released = false;
             }
         }
+        self.key_encoding = KeyEncoding::best(has_long_ids, has_any_ids);
         // If the checkpoint does not record when the trading day began, use the time of its history instead.
         // The oldest checkpoints lack that too, so use the maximum time; the next event lowers `day_began` to
         // its own timestamp.

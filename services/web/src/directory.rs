@@ -47,9 +47,8 @@ pub(crate) struct Directory {
 /// checkpoints from earlier releases do not have it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SinceRules7 {
-    /// The active rules version, or 0 if it is unknown because the node started from a checkpoint without
-    /// this field.
-    pub(crate) rules: u32,
+    /// The active rules version, or 0 if it is unknown. Release 0.6.0 reads it from the checkpoint after a rollback.
+    rules: u32,
     /// The signed instructions that wait for a second operator, with their expiry times.
     pub(crate) proposals: BTreeMap<u64, (Nanos, Bytes)>,
     /// The `CustomerTerms` that operators have set for each customer. The entry for participant 0 holds the

@@ -7,7 +7,6 @@
 
 use crate::api::{Code, Problem};
 use crate::order_ids::LongId;
-use crate::state::ExchangeState;
 use axum::http::{HeaderMap, StatusCode};
 use idempotency_key::{Rejection, Rules, repeated};
 use std::collections::{BTreeMap, VecDeque};
@@ -20,18 +19,34 @@ pub(crate) use idempotency_key::HEADER as IDEMPOTENCY_KEY;
 
 const RULES: Rules = Rules { longest: 128, in_progress: 409 };
 
+/// How an idempotency key becomes a ClOrdID. The discriminant is the index in [`IdempotencyKey::cl_ord_ids`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyEncoding {
+    /// A key that does not fit is hashed, and its text travels with the request.
+    Any = 0,
+    /// Common long forms are packed, and other keys that do not fit are hashed.
+    Long = 1,
+    /// Only 20 printable characters are allowed.
+    Printable = 2,
+}
+
+impl KeyEncoding {
+    pub(crate) const fn best(allows_long_ids: bool, allows_any_id: bool) -> Self {
+        match (allows_long_ids, allows_any_id) {
+            (_, true) => Self::Any,
+            (true, false) => Self::Long,
+            (false, false) => Self::Printable,
+        }
+    }
+}
+
 /// An idempotency key and its encodings as a ClOrdID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IdempotencyKey {
     /// The key without quotes.
     pub(crate) text: String,
-    /// The possible encodings of this key as a ClOrdID. Which one an order has depends on the id formats that
-    /// the exchange supported when the order was sent. All four are equal for a short key. By index:
-    ///
-    /// 0. for an exchange that accepts arbitrary ids;
-    /// 1. for one that accepts long ids;
-    /// 2. for one that accepts neither;
-    /// 3. as a web node of an earlier release encodes the key.
+    /// The key in each [`KeyEncoding`], and last as the first web nodes encoded it. A stored order may have any of
+    /// them. All four are equal for a short key.
     pub(crate) cl_ord_ids: [ClOrdId; 4],
 }
 
@@ -76,9 +91,9 @@ impl IdempotencyKey {
         (cl_ord_id.is_hashed() && cl_ord_id == self.cl_ord_ids[0]).then(|| LongId::new(&self.text))
     }
 
-    /// The ClOrdID for a new request with this key, in the best encoding that the exchange supports.
-    pub(crate) fn cl_ord_id(&self, state: &ExchangeState) -> ClOrdId {
-        self.cl_ord_ids[if state.has_any_ids { 0 } else { 1 + usize::from(!state.has_long_ids) }]
+    /// The ClOrdID for a new request with this key.
+    pub(crate) const fn cl_ord_id(&self, encoding: KeyEncoding) -> ClOrdId {
+        self.cl_ord_ids[encoding as usize]
     }
 }
 
@@ -130,8 +145,9 @@ fn format_uuid(value: u128) -> String {
     parts.join("-")
 }
 
-/// A cache from hashed ClOrdIDs back to the most recent idempotency keys. Before rules version 6, the log has
-/// only the hashes.
+/// A cache from hashed ClOrdIDs back to the most recent idempotency keys. It saves a search of the history
+/// files for each order that is shown. It is also the only source of the keys whose text the log lacks: those that
+/// look like an encoded UUID, and all hashed ones while the encoding is not [`KeyEncoding::Any`].
 #[derive(Debug, Default)]
 pub(crate) struct HashedKeys(Mutex<(BTreeMap<ClOrdId, String>, VecDeque<ClOrdId>)>);
 

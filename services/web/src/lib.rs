@@ -47,8 +47,8 @@
 //! - The admin API sends the same instructions as the console, signed with the operator's key, so a web node
 //!   has no authority of its own to change the exchange. Each instruction takes a Raft round and stays in the
 //!   control log.
-//! - An API key maps to a session that the web node logs on, using the binary protocol, or FIX before rules
-//!   version 6. HTTP orders therefore pass the same admission control and limits as any others.
+//! - An API key maps to a session that the web node logs on, using the binary protocol. HTTP orders therefore
+//!   pass the same admission control and limits as any others.
 //! - Responses are built from the gateway's reports, which flag the last report of each request. The log's
 //!   events deliver the same outcome a few milliseconds later, even if the gateway dies.
 //! - An idempotency key becomes the ClOrdID, so it is stored in the log.

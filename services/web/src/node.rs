@@ -14,12 +14,12 @@ use crate::commands::{CommandBuffer, EventList};
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
-use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
+use crate::idempotency::ClOrdIdGenerator;
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::rate_limit::RateLimiter;
 use crate::rebuild::Rebuilder;
-use crate::router::{OrderRouter, Protocol, SessionConfig, TlsTrust};
+use crate::router::{OrderRouter, SessionConfig, TlsTrust};
 use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
@@ -64,12 +64,11 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let shared = Shared::new(started, &keys);
     crate::retention::start(started, &shared.state, &shared.progress)
         .context("cannot start the thread that removes old history")?;
-    let protocol = tokio::sync::watch::Sender::new(None);
     let servers = Servers::new(started, &shared, &keys)?;
-    let router = servers.open_router(&keys, &protocol.subscribe())?;
+    let router = servers.open_router(&keys)?;
     let serving = servers.start(keys, router)?;
     let watching = watch_cluster(started, shared.clone())?;
-    let followed = EventHandler::new(started, shared, protocol).follow_log(started);
+    let followed = EventHandler::new(started, shared).follow_log(started);
     started.shutdown.request();
     for thread in serving {
         anyhow::ensure!(thread.join().is_ok(), "a thread that serves requests has panicked");
@@ -101,7 +100,6 @@ fn read_keys(started: &Started) -> anyhow::Result<ApiKeys> {
 struct Shared {
     state: Arc<RwLock<ExchangeState>>,
     progress: Progress,
-    hashed_keys: Arc<HashedKeys>,
     pending: Arc<PendingRequests>,
     probes: Arc<Probes>,
     results: Arc<Results>,
@@ -112,11 +110,9 @@ struct Shared {
 
 impl Shared {
     fn new(started: &Started, keys: &ApiKeys) -> Self {
-        let hashed_keys = Arc::<HashedKeys>::default();
         Self {
-            state: Arc::new(RwLock::new(initial_state(started, keys, Arc::clone(&hashed_keys)))),
+            state: Arc::new(RwLock::new(initial_state(started, keys))),
             progress: Progress::default(),
-            hashed_keys,
             pending: Arc::default(),
             probes: Arc::default(),
             results: Arc::default(),
@@ -181,23 +177,13 @@ impl<'a> Servers<'a> {
     }
 
     /// Opens the gateway sessions of the API keys. Returns `None` if this node accepts no orders.
-    fn open_router(
-        &self,
-        keys: &ApiKeys,
-        protocol: &tokio::sync::watch::Receiver<Option<Protocol>>,
-    ) -> anyhow::Result<Option<OrderRouter>> {
+    fn open_router(&self, keys: &ApiKeys) -> anyhow::Result<Option<OrderRouter>> {
         if self.started.node.api.is_none() {
             return Ok(None);
         }
         let _inside = self.private[0].enter();
         let sessions = session_configs(&self.started.description, keys)?;
-        Ok(Some(OrderRouter::open(
-            sessions,
-            self.started.clock,
-            &self.shared.pending,
-            protocol,
-            &keys.subscribe(),
-        )))
+        Ok(Some(OrderRouter::open(sessions, &self.shared.pending, &keys.subscribe())))
     }
 
     /// Binds the configured listeners, and starts the threads of all servers and of the webhooks.
@@ -270,7 +256,6 @@ impl<'a> Servers<'a> {
             changes: api::RequestQueue::default(),
             deadlines: Deadlines::default(),
             cl_ord_ids: ClOrdIdGenerator::new(self.started.token()),
-            hashed_keys: Arc::clone(&self.shared.hashed_keys),
             nodes: Arc::clone(&self.shared.nodes),
             monitor: self.monitor.clone(),
             batch_parsers: api::BatchParsers::new(self.private.len()),
@@ -328,13 +313,12 @@ impl Listener {
 }
 
 /// Creates the empty state. History is stored in the node's data directory if that is writable.
-fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>) -> ExchangeState {
+fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
     let traders = keys.all().map(|key| {
         let participant = key.session.participant;
         (key.session.id, (participant != ParticipantId(0)).then_some(participant))
     });
     let mut state = ExchangeState::new(&limits(&started.description)).with_traders(traders);
-    state.hashed_keys = hashed_keys;
     state.own_tokens =
         keys.all().map(|key| (key.hash(), (key.session.id, key.session.participant))).collect();
     state.serves_customers = keys.trusted.is_some();
@@ -406,7 +390,6 @@ fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Res
         SessionConfig {
             session: key.session.id,
             comp_id: key.session.comp_id.clone(),
-            exchange: configuration.fix.comp_id.clone(),
             password: key.password.clone(),
             token: key.token.clone(),
             is_trusted: keys.trusted.as_ref().is_some_and(|own| own.session.id == key.session.id),
@@ -445,8 +428,6 @@ pub(crate) struct EventHandler {
     pub(crate) pending: Arc<PendingRequests>,
     probes: Arc<Probes>,
     results: Arc<Results>,
-    /// Tells the router which protocol the active rules version allows.
-    protocol: tokio::sync::watch::Sender<Option<Protocol>>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) latency: Arc<LatencySamples>,
     pub(crate) clock: Clock,
@@ -463,11 +444,7 @@ pub(crate) struct EventHandler {
 }
 
 impl EventHandler {
-    fn new(
-        started: &Started,
-        shared: Shared,
-        protocol: tokio::sync::watch::Sender<Option<Protocol>>,
-    ) -> Self {
+    fn new(started: &Started, shared: Shared) -> Self {
         let Started { description: configuration, node, clock, .. } = started;
         let Shared { state, progress, pending, probes, results, channels, latency, .. } = shared;
         let conflator = FeedConflator::new(&state, *clock);
@@ -476,7 +453,6 @@ impl EventHandler {
             pending,
             probes,
             results,
-            protocol,
             channels,
             latency,
             clock: *clock,
@@ -533,20 +509,6 @@ impl EventHandler {
     fn close(self) {
         let (position, state) = self.save();
         self.checkpoints.write_last(position, || (state, vec![self.files]));
-    }
-
-    /// Chooses the protocol for this node's gateway sessions. The binary protocol is chosen as soon as rules
-    /// version 6 is active. FIX is chosen only once the node has caught up with the log, because until then
-    /// an unread event may still activate that version.
-    fn choose_protocol(&self, is_current: bool) {
-        if *self.protocol.borrow() == Some(Protocol::Binary) {
-            return;
-        }
-        let has_rules_6 = self.state.read().unwrap_or_else(PoisonError::into_inner).has_rules_6();
-        if has_rules_6 || is_current {
-            let protocol = Some(if has_rules_6 { Protocol::Binary } else { Protocol::Fix });
-            self.protocol.send_if_modified(|known| std::mem::replace(known, protocol) != protocol);
-        }
     }
 
     fn apply_command(&mut self, state: &mut ExchangeState, events: &[Event<'_>]) -> Result<(), Inconsistent> {
@@ -692,7 +654,6 @@ impl FollowerNode for EventHandler {
             self.checkpoints.write(now, position, state, vec![self.files.clone()]);
         }
         let current = self.progress.is_current(now);
-        self.choose_protocol(current);
         let begins = current && !self.channels.is_current();
         if self.outcomes.is_idle() && !self.conflator.is_due(now) && !begins {
             return Ok(());

@@ -2,8 +2,8 @@
 //!
 //! The web node learns each committed outcome twice: first from the gateway's reports, and then from the
 //! log's events, which the loggers deliver up to `timing.lead` (a configured delay) later. The events are the
-//! fallback if the gateway has died, or if it does not flag which report is a request's last. Whichever
-//! source comes first resolves the request, and the other is ignored.
+//! fallback if the gateway has died. Whichever source comes first resolves the request, and the other is
+//! ignored.
 
 use crate::state::ExchangeState;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::sync::{Mutex, PoisonError};
 use tokio::sync::oneshot;
 use wire::attachment::TooOld;
 use wire::event::{Event, EventData, OrderStatus, RejectReason};
-use wire::{ClOrdId, EventExtension, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
+use wire::{ClOrdId, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
 
 /// The state of an order after a request, according to the gateway's reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,16 +27,8 @@ pub(crate) struct OrderReport {
     pub(crate) qty: Qty,
     pub(crate) filled: Qty,
     pub(crate) open: Qty,
-    /// The average price of its fills.
-    pub(crate) average: AveragePrice,
-}
-
-/// An average price, in the form that the gateway protocol reports it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum AveragePrice {
-    Text(String),
-    /// The total notional of the fills, from which the average is computed.
-    Of(Notional),
+    /// The total value of its fills, from which the average price is computed.
+    pub(crate) notional: Notional,
 }
 
 /// The outcome of a request.
@@ -71,16 +63,14 @@ pub(crate) enum RequestOutcome {
         /// Whether a retry may succeed soon.
         retryable: bool,
     },
-    /// The request was lost in flight. The exchange has not executed it and never will.
-    Lost,
 }
 
 type RequestKey = (SessionId, ClOrdId);
 
-/// The pending requests by session and ClOrdID. `T` is their outcome.
-#[derive(Debug)]
-pub(crate) struct PendingRequests<T = RequestOutcome> {
-    requests: Mutex<Requests<T>>,
+/// The pending requests by session and ClOrdID.
+#[derive(Debug, Default)]
+pub(crate) struct PendingRequests {
+    requests: Mutex<Requests>,
     /// The number of entries in `requests`. It lets the event thread skip the lock while there are none.
     count: AtomicUsize,
     next_id: AtomicU64,
@@ -88,48 +78,36 @@ pub(crate) struct PendingRequests<T = RequestOutcome> {
     last_event: AtomicU64,
 }
 
-impl<T> Default for PendingRequests<T> {
-    fn default() -> Self {
-        let requests = Requests { waiting: BTreeMap::new(), reported: BTreeMap::new() };
-        Self {
-            requests: Mutex::new(requests),
-            count: AtomicUsize::new(0),
-            next_id: AtomicU64::new(0),
-            last_event: AtomicU64::new(0),
-        }
-    }
-}
-
-#[derive(Debug)]
-struct Requests<T> {
-    waiting: BTreeMap<RequestKey, Waiter<T>>,
+#[derive(Debug, Default)]
+struct Requests {
+    waiting: BTreeMap<RequestKey, Waiter>,
     /// Counts the requests that a gateway report has resolved, but whose event has not arrived yet. That
     /// event must not resolve a later request with the same ClOrdID.
     reported: BTreeMap<RequestKey, u32>,
 }
 
 #[derive(Debug)]
-struct Waiter<T> {
+struct Waiter {
     request_id: u64,
     /// The last event that had arrived when the request was registered.
     after: Outbound,
     /// The request's first event has arrived, but more, such as fills, may follow.
     is_incomplete: bool,
-    resolve: oneshot::Sender<T>,
+    resolve: oneshot::Sender<RequestOutcome>,
 }
 
 /// A pending request. It is removed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct PendingRequest<'a, T = RequestOutcome> {
-    pending: &'a PendingRequests<T>,
+pub(crate) struct PendingRequest<'a> {
+    pending: &'a PendingRequests,
     key: RequestKey,
     number: u64,
-    outcome: oneshot::Receiver<T>,
+    outcome: oneshot::Receiver<RequestOutcome>,
 }
 
-impl<T> PendingRequest<'_, T> {
+impl PendingRequest<'_> {
     /// Waits for the outcome. Returns `None` if the request's entry was removed without being resolved.
-    pub(crate) async fn outcome(&mut self) -> Option<T> {
+    pub(crate) async fn outcome(&mut self) -> Option<RequestOutcome> {
         (&mut self.outcome).await.ok()
     }
 }
@@ -142,7 +120,7 @@ impl PendingRequest<'_> {
     }
 }
 
-impl<T> Drop for PendingRequest<'_, T> {
+impl Drop for PendingRequest<'_> {
     fn drop(&mut self) {
         // Remove only this request's own entry. Once it is resolved, another request may have registered the
         // same ClOrdID.
@@ -150,10 +128,10 @@ impl<T> Drop for PendingRequest<'_, T> {
     }
 }
 
-impl<T> PendingRequests<T> {
+impl PendingRequests {
     /// Registers a request. Must be called before it is sent. `None` if a request with this ClOrdID is
     /// pending.
-    pub(crate) fn register(&self, session: SessionId, name: ClOrdId) -> Option<PendingRequest<'_, T>> {
+    pub(crate) fn register(&self, session: SessionId, name: ClOrdId) -> Option<PendingRequest<'_>> {
         let (resolve, outcome) = oneshot::channel();
         let key = (session, name);
         let mut requests = self.lock();
@@ -167,33 +145,20 @@ impl<T> PendingRequests<T> {
         Some(PendingRequest { pending: self, key, number, outcome })
     }
 
-    /// Whether this request is pending.
-    pub(crate) fn is_pending(&self, session: SessionId, name: ClOrdId) -> bool {
-        self.lock().waiting.contains_key(&(session, name))
-    }
-
-    /// Passes an outcome to the request that waits for it.
-    pub(crate) fn resolve(&self, session: SessionId, name: ClOrdId, outcome: T) {
-        if let Some(waiting) = self.take(&(session, name), |_| true) {
-            // The client may have disconnected meanwhile.
-            let _ = waiting.resolve.send(outcome);
-        }
-    }
-
     /// Resolves a request from a gateway report, and arranges for its event to be ignored when that arrives
-    /// from the loggers. `event` is that event's number, if the report gives it.
+    /// from the loggers. `event` is that event's number.
     pub(crate) fn resolve_reported(
         &self,
         session: SessionId,
         name: ClOrdId,
-        event: Option<Outbound>,
-        outcome: T,
+        event: Outbound,
+        outcome: RequestOutcome,
     ) {
         let key = (session, name);
         let mut requests = self.lock();
         // A report that its event has overtaken belongs to an earlier attempt. Taking that attempt's rejection for the
         // answer would tell the client that a retry did nothing, while it executes.
-        if event.zip(requests.waiting.get(&key)).is_some_and(|(event, waiting)| event <= waiting.after) {
+        if requests.waiting.get(&key).is_some_and(|waiting| event <= waiting.after) {
             return;
         }
         let Some(waiting) = requests.waiting.remove(&key) else { return };
@@ -222,13 +187,13 @@ impl<T> PendingRequests<T> {
     }
 
     /// Resolves the request with the id `number`, if it is still waiting.
-    fn resolve_request(&self, key: &RequestKey, number: u64, outcome: T) {
+    fn resolve_request(&self, key: &RequestKey, number: u64, outcome: RequestOutcome) {
         if let Some(waiting) = self.take(key, |waiting| waiting.request_id == number) {
             let _ = waiting.resolve.send(outcome);
         }
     }
 
-    fn take(&self, key: &RequestKey, is_meant: impl Fn(&Waiter<T>) -> bool) -> Option<Waiter<T>> {
+    fn take(&self, key: &RequestKey, is_meant: impl Fn(&Waiter) -> bool) -> Option<Waiter> {
         let mut requests = self.lock();
         let waiting = &mut requests.waiting;
         let found = if waiting.get(key).is_some_and(is_meant) { waiting.remove(key) } else { None };
@@ -236,11 +201,11 @@ impl<T> PendingRequests<T> {
         found
     }
 
-    fn update_count(&self, requests: &Requests<T>) {
+    fn update_count(&self, requests: &Requests) {
         self.count.store(requests.waiting.len() + requests.reported.len(), Ordering::Release);
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Requests<T>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, Requests> {
         self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -290,12 +255,6 @@ impl OutcomeTracker {
             EventData::MassCancelRejected(body) => {
                 (body.request, RequestOutcome::EngineRejected { reason: body.reason, order: OrderId(0) })
             }
-            EventData::StatusReported(body) => (body.asked, RequestOutcome::Done(body.order.order)),
-            EventData::DoneReported(body) => (body.asked, RequestOutcome::Done(body.order)),
-            EventData::StatusRejected(body) => match event.extension() {
-                Some(EventExtension::Ended(ended)) => (body.asked, RequestOutcome::Done(ended.order)),
-                _ => (body.asked, RequestOutcome::Lost),
-            },
             _ => return,
         };
         let key = (session, name);
@@ -354,13 +313,17 @@ mod tests {
         let mut pending_request = pending.register(SESSION, name("a")).expect("no request is pending yet");
         assert!(pending.register(SESSION, name("a")).is_none(), "one pending request for each ClOrdID");
         assert!(pending.register(SessionId(2), name("a")).is_some());
-        pending.resolve(SESSION, name("a"), RequestOutcome::Done(OrderId(7)));
-        pending.resolve(SESSION, name("a"), RequestOutcome::Lost);
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::Done(OrderId(7)));
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
         assert_eq!(pending_request.outcome.try_recv(), Ok(RequestOutcome::Done(OrderId(7))));
         let again = pending.register(SESSION, name("a")).expect("the first request was resolved");
         drop(pending_request);
-        assert!(pending.is_pending(SESSION, name("a")), "a resolved request does not remove its successor");
+        assert!(
+            pending.register(SESSION, name("a")).is_none(),
+            "a resolved request does not remove its successor"
+        );
         drop(again);
+        assert_eq!(pending.handle_event(&(SESSION, name("a"))), None, "the first request's event");
         assert_eq!(pending.count.load(Ordering::Acquire), 0);
     }
 
@@ -369,9 +332,9 @@ mod tests {
         let pending = PendingRequests::default();
         pending.last_event.store(7, Ordering::Release);
         let mut retry = pending.register(SESSION, name("a")).expect("event 7 has answered the first attempt");
-        pending.resolve_reported(SESSION, name("a"), Some(Outbound(7)), RequestOutcome::TooOld);
+        pending.resolve_reported(SESSION, name("a"), Outbound(7), RequestOutcome::TooOld);
         assert_eq!(retry.try_outcome(), None);
-        pending.resolve_reported(SESSION, name("a"), Some(Outbound(8)), RequestOutcome::Done(OrderId(1)));
+        pending.resolve_reported(SESSION, name("a"), Outbound(8), RequestOutcome::Done(OrderId(1)));
         assert_eq!(retry.try_outcome(), Some(RequestOutcome::Done(OrderId(1))));
     }
 
@@ -381,14 +344,14 @@ mod tests {
         let register = || pending.register(SESSION, name("a")).expect("the first one was answered");
         drop(register());
         let first = register();
-        pending.resolve_reported(SESSION, name("a"), None, RequestOutcome::Lost);
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
         drop(first);
         let mut second = register();
         assert_eq!(pending.handle_event(&key), None, "it belongs to the first one");
         let number = pending.handle_event(&key).expect("this one is its own");
         // The request's first event has arrived, and the gateway's report overtakes the remaining ones.
-        pending.resolve_reported(SESSION, name("a"), None, RequestOutcome::Lost);
-        assert_eq!(second.try_outcome(), Some(RequestOutcome::Lost));
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
+        assert_eq!(second.try_outcome(), Some(RequestOutcome::TooOld));
         let mut third = register();
         pending.resolve_request(&key, number, RequestOutcome::Done(OrderId(1)));
         assert_eq!(third.try_outcome(), None, "it is another request");

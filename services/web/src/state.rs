@@ -12,7 +12,7 @@ use crate::history::{
     FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, MovementKind, OrderUpdate, Owner,
     StoredTerms, with_cancel_reason,
 };
-use crate::idempotency::{ExecutedRequests, HashedKeys};
+use crate::idempotency::{ExecutedRequests, HashedKeys, KeyEncoding};
 use crate::keyring::Keyring;
 use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
@@ -94,14 +94,11 @@ pub struct ExchangeState {
     /// The active rules version. Reliable only from version 7 on, since older checkpoints do not store it.
     pub(crate) rules: wire::Rules,
     pub(crate) hashed_keys: Arc<HashedKeys>,
-    /// Whether the active rules allow ClOrdIDs of more than 20 characters.
-    pub(crate) knows_long_ids: bool,
-    /// Whether new orders use long ClOrdIDs. Every web node must map an idempotency key to the same ClOrdID,
-    /// so the encoding switches only at the start of a trading day.
-    pub(crate) has_long_ids: bool,
-    /// Whether new orders use the arbitrary ids of rules version 6, whose full string is sent along with its
-    /// hash. Like `has_long_ids`, this switches only at the start of a trading day.
-    pub(crate) has_any_ids: bool,
+    /// How idempotency keys become ClOrdIDs in this trading day. Every web node, also one of release 0.6.0, must map
+    /// a key to the same ClOrdID, so the encoding changes only when a day ends.
+    pub(crate) key_encoding: KeyEncoding,
+    /// The best encoding that the active rules allow, which the next trading day will use.
+    pub(crate) next_key_encoding: KeyEncoding,
     /// The owner of the account whose status, limits or metadata the last event has set, if any.
     pub(crate) owner_of_changed_account: Option<ParticipantId>,
     /// The open positions in contracts. Like `wallet`, they are maintained only if this node has API keys.
@@ -185,9 +182,8 @@ impl ExchangeState {
             sessions_with_orders: Some(BTreeSet::new()),
             rules: wire::Rules(0),
             hashed_keys: Arc::default(),
-            knows_long_ids: false,
-            has_long_ids: false,
-            has_any_ids: false,
+            key_encoding: KeyEncoding::Printable,
+            next_key_encoding: KeyEncoding::Printable,
             owner_of_changed_account: None,
             positions: Positions::new(),
             owner_of_changed_position: None,
@@ -226,7 +222,6 @@ impl ExchangeState {
             own_tokens: self.own_tokens.clone(),
             serves_customers: self.serves_customers,
             history: self.history.clone(),
-            hashed_keys: Arc::clone(&self.hashed_keys),
             ..Self::new(limits)
         }
     }
@@ -362,18 +357,19 @@ impl ExchangeState {
             }
             EventData::RulesActivated(body) => {
                 self.rules = body.rules;
-                self.knows_long_ids = { body.rules }.allows_long_ids();
-                self.has_long_ids |= self.knows_long_ids && self.orders.instruments().next().is_none();
-                self.has_any_ids |=
-                    { body.rules }.has_ledger_batches() && self.orders.instruments().next().is_none();
+                self.next_key_encoding =
+                    KeyEncoding::best({ body.rules }.allows_long_ids(), { body.rules }.allows_any_id());
+                // Without instruments, no order can have used the former encoding.
+                if self.orders.instruments().next().is_none() {
+                    self.key_encoding = self.next_key_encoding;
+                }
             }
             EventData::EpochStarted(body) if body.adopted == AdoptedHistory::MayLack => {
                 self.last_restore = Token(header.cause_chain.0);
             }
             EventData::DayEnded(_) => {
                 self.day_began = header.timestamp;
-                self.has_any_ids = self.has_rules_6();
-                self.has_long_ids = self.knows_long_ids;
+                self.key_encoding = self.next_key_encoding;
                 let orders = &self.orders;
                 let is_open = |order| orders.order(order).is_some_and(|order| !order.done);
                 self.executed.end_day(
@@ -492,23 +488,10 @@ impl ExchangeState {
         self.orders.instrument(id)?.phase().is_call().then_some(id)
     }
 
-    /// Whether rules 6 or later are active.
-    pub(crate) fn has_rules_6(&self) -> bool {
-        self.market.books().market_orders_name_no_price()
-    }
-
     /// The customer that owns an API key. A customer is a participant that was created at runtime instead of
-    /// in the configuration. Returns `None` for any other owner, or if the active rules version has no
-    /// per-customer quotas.
+    /// in the configuration. Returns `None` for any other owner.
     pub(crate) fn customer_of(&self, key: SessionId) -> Option<wire::ParticipantId> {
-        let owner = self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED);
-        owner.filter(|_| self.administered_rules().isolates_customers())
-    }
-
-    /// The active rules version, but at least 6. That is enough for the admin API, which does not work under
-    /// earlier versions.
-    pub(crate) fn administered_rules(&self) -> wire::Rules {
-        wire::Rules(self.directory.rules_7.rules.max(6))
+        self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED)
     }
 
     /// The newest instrument with this symbol, which may be a removed contract.

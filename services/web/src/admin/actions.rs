@@ -45,18 +45,6 @@ pub(super) async fn perform<A: Action>(
     let (action, attribution) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret) = {
         let state = admin.app.state();
-        // In a new exchange, the event that activates the rules version follows the very first event. Until
-        // it has arrived, ask the client to retry. Otherwise the check below would wrongly report that the
-        // rules are too old.
-        if state.place.outbound.0 <= 1 {
-            let then = "the exchange is being founded; try again";
-            return Err(Problem::not_current(&admin.app.progress, admin.app.clock.now(), then));
-        }
-        if !state.has_rules_6() {
-            let detail =
-                "the administration API needs rules 6: upgrade all nodes, then run `lockstep rules 6`";
-            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
-        }
         let mut context = Context { admin: &admin, state: &state, attribution, secret: None };
         (action.command(&mut context)?, context.secret)
     };

@@ -1,8 +1,8 @@
 //! Handles instructions (operators' signed requests) that await a second operator's approval, and
 //! instructions that were signed outside this web node.
 //!
-//! Since rules version 7, pending instructions are stored in the log. Under earlier versions they are kept in
-//! this node's memory. Each can be downloaded as a file for `lockstep approve`.
+//! Pending instructions are stored in the log if they can be, and otherwise in this node's memory. Each
+//! can be downloaded as a file for `lockstep approve`.
 
 use super::Admin;
 use super::actions::{respond, text};
@@ -34,8 +34,8 @@ const MAX_WAITING: usize = 1_000;
 
 type Waiting = BTreeMap<u64, (Instruction, SignedInstruction)>;
 
-/// The instructions that await a second operator's approval but cannot be stored in the log, as is the case
-/// before rules version 7. They exist only in this node's memory.
+/// The instructions that await a second operator's approval but cannot be stored in the log, because they have
+/// no [proposal](SignedInstruction::proposal). They exist only in this node's memory.
 #[derive(Debug, Default)]
 pub(super) struct Approvals(Mutex<Waiting>);
 
@@ -243,7 +243,7 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
     // Forward only ordinary commands. A rules activation must go through the console, which first checks that
     // all nodes support the version.
     let is_ordinary_command = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
-    if !is_ordinary_command || !admin.app.state().has_rules_6() {
+    if !is_ordinary_command {
         return Err(Problem::rule(
             "instruction",
             Code::Rejected,

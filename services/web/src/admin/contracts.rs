@@ -7,13 +7,12 @@ use crate::api::{Code, Problem};
 use crate::contracts::ListedContract;
 use crate::json::Decimals;
 use crate::listing::FeeTier;
-use axum::http::StatusCode;
 use cluster::AdminCommand;
 use serde_json::Value;
 use wire::event::RejectReason;
 use wire::terms::InstrumentTerms;
 use wire::{
-    AttachmentBuffer, AttachmentKind, ExtraCommandKind, InstrumentId, Nanos, Price, Qty, Rules, Symbol, extra,
+    AttachmentBuffer, AttachmentKind, ExtraCommandKind, InstrumentId, Nanos, Price, Qty, Symbol, extra,
 };
 
 const EXPIRY_TIME: &str = "expiryTime";
@@ -23,7 +22,7 @@ pub(super) const FIRST_CONTRACT_WARNING: &str = "Programs that follow the events
     the first contract, and cannot go on until they are upgraded.";
 
 requests! {
-    /// Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. Needs rules 10.
+    /// Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap.
     pub(super) struct ListContract {
         /// Its symbol, of up to 16 characters.
         symbol: String,
@@ -80,22 +79,6 @@ impl Context<'_> {
         let listed = self.state.ledger.contracts.get(self.instrument(symbol)?.instrument);
         listed.ok_or_else(|| invalid("symbol", format!("{symbol:?} is not a contract")))
     }
-
-    /// Fails if a node runs a release that would stop at the events of a contract.
-    fn check_releases(&self) -> Result<(), Problem> {
-        let status = self.admin.control.view().status;
-        let is_old = |node: &&Value| {
-            node["rules"]
-                .as_u64()
-                .and_then(|rules| rules.try_into().ok())
-                .is_some_and(|rules| !Rules(rules).has_contracts())
-        };
-        let old = status["nodes"].as_array().into_iter().flatten().find(is_old);
-        old.map_or(Ok(()), |node| {
-            let detail = format!("the node {} does not know contracts: upgrade it first", node["name"]);
-            Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail))
-        })
-    }
 }
 
 impl Action for ListContract {
@@ -130,9 +113,6 @@ impl Action for ListContract {
         attach_minimum(self.minimum_value.as_deref(), &terms, context, &mut attached)?;
         self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;
         check_terms(&terms, &attached)?;
-        if context.state.ledger.contracts.all().is_empty() {
-            context.check_releases()?;
-        }
         Ok(AdminCommand::of_extra(&command).with(attached.get()))
     }
 }

@@ -15,7 +15,7 @@ use wire::event::RejectReason;
 use wire::{AccountName, AnyCommand, Command, Outbound};
 
 requests! {
-    /// Releases a hold that a customer placed. Holds of services and money in transit cannot be voided. Needs rules 8.
+    /// Releases a hold that a customer placed. Holds of services and money in transit cannot be voided.
     pub(super) struct VoidCustomerHold {
         /// The customer's account in which the money is reserved.
         account: String,

@@ -93,7 +93,7 @@ requests! {
         symbol: Option<String>,
         /// The new phase.
         phase: NewPhase,
-        /// If true, halted instruments stay halted when all instruments change their phase. Needs rules 7.
+        /// If true, halted instruments stay halted when all instruments change their phase.
         keep_halts: Option<bool>,
     }
 
@@ -121,8 +121,7 @@ requests! {
     pub(super) struct Bust {
         /// The trade's id.
         trade: String,
-        /// If false, a request that would overdraw an account is rejected, naming the account. Applies since
-        /// rules version 7.
+        /// If false, a request that would overdraw an account is rejected, naming the account.
         allow_debt: Option<bool>,
     }
 
@@ -134,8 +133,7 @@ requests! {
         price: String,
         /// The correct quantity, at most the trade's current quantity.
         quantity: String,
-        /// If false, a request that would overdraw an account is rejected, naming the account. Applies since
-        /// rules version 7.
+        /// If false, a request that would overdraw an account is rejected, naming the account.
         allow_debt: Option<bool>,
     }
 
@@ -202,12 +200,6 @@ pub(super) fn attach_minimum(
     let Some(given) = given else { return Ok(()) };
     to.add(&commands::minimum_value("minimumValue", given, context.state.ledger.money_decimals(terms))?);
     Ok(())
-}
-
-/// Whether the engine should reject a bust or correction that leaves a negative balance. It supports this
-/// check only since rules version 7.
-fn rejects_negative_balance(allow_debt: Option<bool>, context: &Context<'_>) -> bool {
-    allow_debt == Some(false) && context.state.administered_rules().reports_debts()
 }
 
 pub(super) fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
@@ -414,12 +406,7 @@ impl Action for Bust {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (trade, _) = trade(context, &self.trade)?;
-        Ok(commands::change_trade(
-            trade,
-            None,
-            rejects_negative_balance(self.allow_debt, context),
-            context.attribution,
-        ))
+        Ok(commands::change_trade(trade, None, self.allow_debt == Some(false), context.attribution))
     }
 }
 
@@ -433,7 +420,7 @@ impl Action for Correct {
         Ok(commands::change_trade(
             trade,
             Some((price, qty)),
-            rejects_negative_balance(self.allow_debt, context),
+            self.allow_debt == Some(false),
             context.attribution,
         ))
     }

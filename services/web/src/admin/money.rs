@@ -1,6 +1,6 @@
 //! Requests that move money or shares into or out of an account without a transfer.
 
-use super::actions::{Action, Context, invalid, requests};
+use super::actions::{Action, Context, requests};
 use crate::api::Problem;
 use cluster::AdminCommand;
 use exchange_control::commands;
@@ -32,7 +32,7 @@ requests! {
         asset: String,
         /// The amount, as a decimal string in units of `asset`.
         amount: String,
-        /// The movement's idempotency key, such as the bank's reference. Required for an asset; for shares it needs rules 9.
+        /// The movement's idempotency key, such as the bank's reference. Required for an asset.
         id: Option<String>,
     }
 }
@@ -52,12 +52,6 @@ impl Action for NewMovement {
         if let Some(terms) = shares.filter(|_| asset.is_err() && self.direction != Direction::FeePayout) {
             let command = commands::move_shares(account, direction, &self.amount, &terms, attribution)?;
             let Some(id) = self.id else { return Ok(command) };
-            if !context.state.rules.identifies_share_movements() {
-                return Err(invalid(
-                    "id",
-                    "a movement of shares can have an id once `lockstep rules 9` has run",
-                ));
-            }
             return Ok(command.with(attached_id(&id)?.get()));
         }
         let (currency, decimals) = asset?;

@@ -8,6 +8,7 @@ use super::operator::Operator;
 use super::submit::summarize;
 use crate::api::account::{self, Account};
 use crate::api::fields::Fields;
+use crate::api::guard::check_rules;
 use crate::api::instrument_list::InstrumentQuery;
 use crate::api::keys::Key;
 use crate::api::{Code, Problem, instrument_if_given, json};
@@ -28,7 +29,7 @@ use utoipa::ToSchema;
 use wire::customers::{FIRST_CREATED, FixVersion};
 use wire::keys::TokenHash;
 use wire::terms::{Phase, RiskLimits};
-use wire::{AccountId, AccountName, InstrumentId, Money, ParticipantId, Qty};
+use wire::{AccountId, AccountName, InstrumentId, Money, ParticipantId, Qty, Rules};
 
 pub(super) const OVERVIEW: &str = "/admin/v1/overview";
 /// The usage of an engine limit, in percent, at which the overview shows an alert.
@@ -225,6 +226,7 @@ pub(super) fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
 pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
     let (app, view, now) = (&admin.app, admin.control.view(), admin.app.clock.now());
     let approvals = admin.waiting(0..=u64::MAX).len();
+    let has_old_rules = check_rules(app).is_err_and(|problem| problem.code != Code::NotCurrent);
     let state = app.state();
     let super::TrustedSession { session, token } = admin.own_session;
     let mut alerts = Vec::new();
@@ -232,6 +234,12 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         (!app.progress.is_current(now))
             .then(|| "This web node does not have the present state of the exchange.".to_owned()),
     );
+    alerts.extend(has_old_rules.then(|| {
+        format!(
+            "The exchange serves no clients until its upgrade is finished: run `lockstep rules {}`.",
+            Rules::FLOOR
+        )
+    }));
     alerts.extend(view.status["closed"]["since"].as_str().map(|since| {
         format!("The cluster is closed: decisions from {since} on may be missing. Repeat them, then run `lockstep open`.")
     }));
@@ -460,8 +468,7 @@ pub(super) async fn participant(
         accounts: accounts.map(|account| account_details(&state, account)).collect(),
         sessions: state.ledger.sessions_of(id).filter_map(session).collect(),
         keys: Key::all_of(&state, id),
-        terms: (id.0 >= FIRST_CREATED && state.administered_rules().isolates_customers())
-            .then(|| state.directory.rules_7.terms_of(id).into()),
+        terms: (id.0 >= FIRST_CREATED).then(|| state.directory.rules_7.terms_of(id).into()),
     }))
 }
 

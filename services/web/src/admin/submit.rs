@@ -158,9 +158,8 @@ impl Admin {
         command: AdminCommand,
         attribution: OperatorAction,
     ) -> Result<Outcome, Problem> {
-        if let Some(needed) = exchange_schema::rules_of(&command)
-            .ok()
-            .filter(|needed| *needed > self.app.state().administered_rules())
+        if let Some(needed) =
+            exchange_schema::rules_of(&command).ok().filter(|needed| *needed > self.app.state().rules)
         {
             let detail =
                 format!("this needs rules {needed}: upgrade all nodes, then run `lockstep rules {needed}`");
@@ -226,8 +225,8 @@ impl Admin {
         instruction: &Instruction,
         signed: SignedInstruction,
     ) -> Result<Outcome, Problem> {
-        let (id, has_proposals) = (instruction.id, self.app.state().administered_rules().has_proposals());
-        match signed.proposal().filter(|_| has_proposals) {
+        let id = instruction.id;
+        match signed.proposal() {
             _ if !self.waiting(id..=id).is_empty() => {}
             Some(proposal) => {
                 let unsigned = SignedInstruction::new(&proposal)

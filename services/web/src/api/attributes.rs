@@ -133,7 +133,7 @@ pub(super) fn check_change(
             attribute.name,
             "this order has no such condition that waits: cancel it, and place a new one",
         )),
-        // The node sends all of the order's attributes, so that it also works before rules version 10.
+        // The replace restates all of the order's attributes, so check them as they will be sent.
         Some(_) => check(&own.changed_by(*named).restated(), terms, Purpose::Replace, rules),
         None => Ok(()),
     }
@@ -176,9 +176,7 @@ pub(super) fn explain(
             "stopLossPrice must be above zero and a multiple of the tick".to_owned(),
         ),
         (Some(stop_loss), _, RejectReason::StopPriceRefused)
-            if state.rules.keeps_unnamed_terms()
-                && { stop_loss.limit } != Price(0)
-                && surrounds_last_price(terms, stop_loss, instrument.last) =>
+            if { stop_loss.limit } != Price(0) && surrounds_last_price(terms, stop_loss, instrument.last) =>
         {
             let side = if terms.side == Side::Sell { "below" } else { "above" };
             let detail = format!(
@@ -216,9 +214,7 @@ pub(super) fn preview(
     let checks = exchange::InstrumentChecks::new(&instrument.terms, &market, instrument.reference, scale);
     let checked = match (order.attributes.stop_loss(), order.attributes.trail()) {
         (None, None) => Ok((terms, None)),
-        (Some(stop_loss), _)
-            if state.rules.keeps_unnamed_terms() && stop_loss.has_unreachable_limit(&terms) =>
-        {
+        (Some(stop_loss), _) if stop_loss.has_unreachable_limit(&terms) => {
             checks.check_stop_loss(stop_loss, &terms, last).and(Err(RejectReason::StopPriceRefused))
         }
         (Some(stop_loss), _) => checks

@@ -28,7 +28,7 @@ error_responses! {
     UnknownAccount: 404 "the key's owner has no such account";
     CursorLost: 409 "the cursor was lost in a restore";
     InvalidTimes: 422 "the times are invalid";
-    NeedsRules6: 422 "the exchange's rules 6 are not active";
+    Rejected: 422 "rejected by the rules of the exchange";
     CatchingUp: 503 "this node is catching up with the exchange: see Retry-After";
     PositionNotReached: 503 "this node has not reached the position, or lacks that history: see Retry-After";
     Unreachable: 503 "the exchange cannot be reached, or this node is catching up with it; nothing was done";

@@ -1,5 +1,6 @@
 //! Admission checks that run before a request handler: API key authentication and scopes, rate limits, CORS,
-//! and whether this node's state is current. A request that fails here never reaches a gateway.
+//! whether this node's state is current, and whether the exchange's rules are recent enough to serve clients. A
+//! request that fails here never reaches a gateway.
 //!
 //! Requests with a valid key count against that key's rate limit, and all others against their IP address.
 
@@ -9,6 +10,7 @@ use super::wallet::position::catch_up;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
+use crate::state::ExchangeState;
 use axum::extract::{FromRef, FromRequestParts, Request, State};
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
@@ -19,7 +21,7 @@ use http_common::server::Peer;
 pub(crate) use http_common::server::bearer_token as token;
 use std::sync::Arc;
 use wire::keys::{Scopes, TokenHash};
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, ParticipantId, Rules, SessionId};
 
 /// Security headers of every response.
 pub(crate) const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
@@ -35,6 +37,8 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
     HeaderName::from_static("ratelimit-remaining"),
     HeaderName::from_static("ratelimit-reset"),
 ];
+
+const NOTHING_DONE: &str = "nothing was done; try again later, or ask another web node";
 
 /// The result of the checks that run before a request's handler.
 pub(super) struct Admission {
@@ -102,22 +106,67 @@ impl Admission {
 }
 
 /// Fails while this node has not caught up with the cluster, so that clients do not mistake stale data for
-/// current data. A read also waits until the state reflects all earlier responses (read your writes).
-pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Problem> {
+/// current data. A read also waits until the state reflects all earlier responses (read your writes), and a write
+/// must pass [`check_rules`].
+pub(super) async fn check_current(app: &App, method: &Method) -> Result<(), Problem> {
     let now = app.clock.now();
-    if app.progress.is_current(now) && (!is_read || AnsweredOrders::wait_until_reflected(app).await) {
-        return Ok(());
+    if !app.progress.is_current(now)
+        || method == Method::GET && !AnsweredOrders::wait_until_reflected(app).await
+    {
+        return Err(Problem::not_current(&app.progress, now, NOTHING_DONE));
     }
-    Err(Problem::not_current(
-        &app.progress,
-        now,
-        "nothing was done; try again later, or ask another web node",
-    ))
+    if method.is_safe() { Ok(()) } else { check_rules(app) }
 }
 
-/// Middleware that rejects requests while this node's state is stale.
+/// Fails while the active rules are below [`Rules::FLOOR`]. Everything that this node sends through the log passes
+/// this check first, so no other code asks whether those rules are active.
+pub(crate) fn check_rules(app: &App) -> Result<(), Problem> {
+    if app.state().rules.serves_clients() {
+        return Ok(());
+    }
+    let now = app.clock.now();
+    // The state is read again afterwards, so that it is at least as recent as the verdict on it.
+    let is_current = app.progress.is_current(now);
+    match Service::of(&app.state(), is_current) {
+        Service::Open => Ok(()),
+        Service::Unknown => Err(Problem::not_current(&app.progress, now, NOTHING_DONE)),
+        Service::BelowFloor => {
+            let detail = format!(
+                "the exchange is closed until an operator finishes its upgrade with `lockstep rules {}`: nothing was done",
+                Rules::FLOOR
+            );
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
+                .with_retry_after(Nanos::SECOND))
+        }
+    }
+}
+
+/// Whether the exchange's rules let it serve clients, as far as this node can tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Service {
+    Open,
+    BelowFloor,
+    /// An event that this node has not applied yet may activate newer rules.
+    Unknown,
+}
+
+impl Service {
+    fn of(state: &ExchangeState, is_current: bool) -> Self {
+        // A new exchange activates its rules with its second event.
+        let is_being_founded = state.place.outbound.0 <= 1;
+        if state.rules.serves_clients() {
+            Self::Open
+        } else if is_current && !is_being_founded {
+            Self::BelowFloor
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
+/// Middleware that runs [`check_current`].
 pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    match check_current(&app, request.method() == Method::GET).await {
+    match check_current(&app, request.method()).await {
         Ok(()) => next.run(request).await,
         Err(problem) => problem.into_response(),
     }
@@ -231,7 +280,7 @@ impl Trader {
             return Ok(());
         }
         // An operator may have trusted the session a moment ago.
-        Box::pin(catch_up(app, self)).await?;
+        catch_up(app, self).await?;
         if is_trusted() {
             return Ok(());
         }
@@ -328,5 +377,26 @@ impl FromRequestParts<RouteState> for Trader {
             trader.require_trusted_node(&state.app).await?;
         }
         Ok(Self { first_attempt: trading_day::of_first_attempt(&parts.headers)?, ..trader })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::Outbound;
+
+    #[test]
+    fn only_a_node_that_has_caught_up_says_that_the_rules_are_too_old() {
+        let service = |rules, events, is_current| {
+            let mut state = ExchangeState::new(&market::Limits::default());
+            (state.rules, state.place.outbound) = (rules, Outbound(events));
+            Service::of(&state, is_current)
+        };
+        let old = Rules(Rules::FLOOR.0 - 1);
+        assert_eq!(service(old, 500, true), Service::BelowFloor);
+        assert_eq!(service(Rules(0), 500, true), Service::BelowFloor, "an old checkpoint has no version");
+        assert_eq!(service(old, 500, false), Service::Unknown);
+        assert_eq!(service(Rules(0), 1, true), Service::Unknown, "a new exchange");
+        assert_eq!(service(Rules::FLOOR, 500, false), Service::Open);
     }
 }

@@ -44,9 +44,8 @@ impl List {
         let Cursor::After(after @ 1..) = Cursor::read(&mut fields)? else { return Ok(()) };
         let has_all = matches!(self, Self::Movements(_)) && includes_all(&mut fields)?;
         // Skip the check if the request has a `Lockstep-Bookmark` header, which detects a restore exactly and
-        // has been verified already. Also skip it before rules version 6, where this node cannot send the
-        // probe request that rules out its own lag.
-        if Bookmark::of_request(headers)?.is_some() || !app.state().has_rules_6() {
+        // has been verified already.
+        if Bookmark::of_request(headers)?.is_some() {
             return Ok(());
         }
         // If there has never been a restore, no cursor can be stale. Accept even one beyond the end of the

@@ -142,11 +142,11 @@ async fn respond(app: Arc<App>, request: Request, next: Next) -> Response {
     bodies::compress(bodies::read(State(app), request, next).await, accepts_gzip).await
 }
 
-/// Middleware for the routes that need the exchange's state. It rejects requests while that state is stale.
-/// For reads, it also applies the read rate limit, and checks and sets the bookmark header that detects a
-/// restore.
+/// Middleware for the routes that need the exchange's state. It rejects requests while that state is stale,
+/// and writes while the exchange's rules are too old. For reads, it also applies the read rate limit, and checks
+/// and sets the bookmark header that detects a restore.
 async fn with_state(State(app): State<Arc<App>>, request: Request, next: Next) -> Result<Response, Problem> {
-    guard::check_current(&app, request.method() == Method::GET).await?;
+    guard::check_current(&app, request.method()).await?;
     if !reads::is_read(&request) {
         return Ok(next.run(request).await);
     }

@@ -469,7 +469,7 @@ pub(super) async fn cancel_by_client_order_id(
     post, path = "/v1/order/cancelAllAfter", tag = "orders", operation_id = "cancelAllOrdersAfter", request_body = CancelAllAfter,
     responses(
         (status = 200, description = "the exchange has stored the deadline", body = Countdown),
-        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
+        errors::NotPermitted, errors::Rejected, errors::Unreachable, errors::OutcomeUnknown,
     ),
 )]
 pub(super) async fn cancel_all_after(

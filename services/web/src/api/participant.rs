@@ -95,7 +95,7 @@ pub(super) async fn executions(
     params(("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$")),
     responses(
         (status = 200, description = "the orders were cancelled atomically", body = CancelledAll),
-        errors::Malformed, errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
+        errors::Malformed, errors::NotPermitted, errors::Rejected, errors::Unreachable, errors::OutcomeUnknown,
     ),
 )]
 pub(super) async fn cancel_all(
@@ -120,7 +120,7 @@ pub(super) async fn cancel_all(
     responses(
         (status = 200, description = "the order is cancelled", body = CancelledAll),
         (status = 404, description = "the participant has no such open order"),
-        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
+        errors::NotPermitted, errors::Rejected, errors::Unreachable, errors::OutcomeUnknown,
     ),
 )]
 pub(super) async fn cancel(
@@ -147,7 +147,7 @@ pub(super) async fn cancel(
     params(("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$")),
     responses(
         (status = 200, description = "the switch is set", body = CancelledAll),
-        errors::NotPermitted, errors::NeedsRules6, errors::Unreachable, errors::OutcomeUnknown,
+        errors::NotPermitted, errors::Rejected, errors::Unreachable, errors::OutcomeUnknown,
     ),
 )]
 pub(super) async fn turn_kill_switch(

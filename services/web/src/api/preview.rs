@@ -74,7 +74,7 @@ pub(super) fn of(
     let terms = &terms;
     let scale = state.ledger.value(&instrument.terms, Price(1), Qty(1));
     check_terms(instrument, &state.ledger.markets.of(&instrument.terms), scale, terms).map_err(rejected)?;
-    if state.rules.rejects_reached_stops() && triggers_at_once(instrument, terms) {
+    if triggers_at_once(instrument, terms) {
         return Err(refusals::of_reached_stop(state, terms)
             .unwrap_or_else(|| rejected(RejectReason::StopPriceRefused)));
     }
@@ -91,7 +91,6 @@ pub(super) fn of(
     let with_fee = |value: i128, fee: i32| value + value * i128::from(fee) / MILLION;
     let at = |price| with_fee(ledger.value(rules, price, terms.qty), fees.highest());
     let cost = match terms.order_type {
-        _ if !state.has_rules_6() => at(limit),
         OrderType::Limit | OrderType::StopLimit => at(funded_at.unwrap_or(limit)),
         OrderType::Stop => at(terms.stop_price),
         OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, fees.taker),

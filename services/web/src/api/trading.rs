@@ -14,7 +14,7 @@ use super::guard::Trader;
 use super::preview::{self, Preview};
 use super::problem::{Code, Problem};
 use super::queue::{RequestQueue, Subject};
-use super::wallet::position::catch_up_if_possible;
+use super::wallet::position::catch_up;
 use super::{attributes, contract_orders, instrument, refusals, successors, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
@@ -32,7 +32,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use wire::event::RejectReason;
 use wire::terms::{SelfTrade, Side, Trading};
-use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId, Symbol};
+use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId};
 
 /// The most history records scanned when looking up a finished order by id.
 pub(super) const MAX_SEARCHED: u64 = 100_000;
@@ -101,7 +101,7 @@ impl Target {
                 // An order's id is the sequence number of its command, so the state knows all earlier ones.
                 let is_ahead = id.0 >= app.state().place.cause.seq.0;
                 if is_ahead && app.answered.find(&app.state(), trader.session, *id).is_none() {
-                    catch_up_if_possible(app, trader).await?;
+                    catch_up(app, trader).await?;
                 }
                 return Ok(*id);
             }
@@ -115,7 +115,7 @@ impl Target {
             found = search(&app.state());
         }
         if found.is_none() {
-            catch_up_if_possible(app, trader).await?;
+            catch_up(app, trader).await?;
             found = search(&app.state());
         }
         // Check the trading day again. Its end evicts the client order ids of finished orders, so if it ended
@@ -139,9 +139,6 @@ pub(crate) async fn place(
     fields: Fields,
 ) -> Answered {
     let has_amount = fields.has("amount");
-    if has_amount {
-        require_rules_6(app, "amount")?;
-    }
     let placed = place_order(app, trader, header, fields).await;
     placed.map_err(|problem| if has_amount { refusals::of_order_by_amount(problem) } else { problem })
 }
@@ -156,16 +153,13 @@ async fn place_order(
     let key = entry::read_key(header, &mut fields)?;
     let is_dry_run = fields.flag("dryRun")?;
     let named_account = fields.text("account")?;
-    if named_account.is_some() {
-        require_rules_6(app, "account")?;
-    }
     if is_dry_run {
         // A dry run is a read, so it must reflect all earlier responses.
         AnsweredOrders::wait_until_reflected(app).await;
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
     let session = if is_dry_run { trader.session } else { owner_of_new_orders(app, trader).await? };
-    let (mut request, requested, mut known) = {
+    let (request, requested, mut known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
@@ -179,26 +173,18 @@ async fn place_order(
             let preview = preview::of(&state, owner, account, instrument, &requested)?;
             return Ok((StatusCode::OK, Answer::Preview(preview)));
         }
-        let (symbol, decimals) = (instrument.terms.symbol, Decimals::of(&instrument.terms));
-        let kind = requested.amount.map_or(RequestKind::New(order, decimals), |amount| {
-            RequestKind::NewForAmount(
-                order,
-                decimals,
-                (amount, state.ledger.money_decimals(&instrument.terms)),
-            )
-        });
+        let decimals = Decimals::of(&instrument.terms);
         let request = ExchangeRequest {
             first_attempt: trader.first_attempt,
             cl_ord_id,
             string: key.as_ref().and_then(|key| key.full_text_if_needed(cl_ord_id)),
             instrument: terms.instrument,
-            symbol,
             side: terms.side,
             account,
-            kind,
+            kind: RequestKind::New(order, requested.amount),
         };
         if let Some(key) = &key {
-            app.hashed_keys.remember(cl_ord_id, &key.text);
+            state.hashed_keys.remember(cl_ord_id, &key.text);
         }
         let json = Order::requested(order, cl_ord_id, account, &state);
         let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, order, decimals, json };
@@ -214,7 +200,7 @@ async fn place_order(
     {
         return repeated(first);
     }
-    match send_request(app, trader, session, &mut request).await? {
+    match send_request(app, trader, session, &request).await? {
         RequestOutcome::Reported(report) => {
             known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
@@ -252,7 +238,7 @@ async fn record_answer(app: &App, trader: Trader, report: &OrderReport, known: B
 
 /// The ClOrdID for a request: derived from its idempotency key, or generated if it has none.
 fn cl_ord_id_of(app: &App, key: Option<&IdempotencyKey>) -> ClOrdId {
-    key.map_or_else(|| app.cl_ord_ids.next(), |key| key.cl_ord_id(&app.state()))
+    key.map_or_else(|| app.cl_ord_ids.next(), |key| key.cl_ord_id(app.state().key_encoding))
 }
 
 /// The order already placed with this idempotency key, if any. Fails if the key was used for a different
@@ -311,7 +297,7 @@ async fn change_known(
     fields: Fields,
 ) -> Answered {
     let known = find_known(app, trader, id)?;
-    let (symbol, decimals) = symbol_and_decimals(app, known.order.terms.instrument)?;
+    let decimals = known.decimals;
     let changes = Changes::read(fields, decimals)?;
     let is_same = |first: &ExecutedRequest| {
         matches!(first, ExecutedRequest::Changed { order, before, after }
@@ -325,8 +311,8 @@ async fn change_known(
     let mut changed = Box::new(known.clone());
     changed.json.set_prices(terms, decimals);
     changed.order = terms;
-    let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals, app.state().rules);
-    alter(app, trader, id, key.as_ref(), changed, ReplaceOrCancel { symbol, kind }, &is_same).await
+    let kind = RequestKind::Replace(known.cl_ord_id, terms);
+    alter(app, trader, id, key.as_ref(), changed, kind, &is_same).await
 }
 
 /// Cancels an order.
@@ -344,15 +330,8 @@ pub(super) async fn cancel(
         return order(StatusCode::OK, find_order(app, trader, id)?);
     }
     let known = find_known(app, trader, id)?;
-    let (symbol, _) = symbol_and_decimals(app, known.order.terms.instrument)?;
     let kind = RequestKind::Cancel(known.cl_ord_id);
-    alter(app, trader, id, key.as_ref(), Box::new(known), ReplaceOrCancel { symbol, kind }, &is_same).await
-}
-
-/// A request to replace or cancel an order, with the order's symbol.
-struct ReplaceOrCancel {
-    symbol: Symbol,
-    kind: RequestKind,
+    alter(app, trader, id, key.as_ref(), Box::new(known), kind, &is_same).await
 }
 
 /// Sends a replace or cancel. `known` is the order's expected state afterwards; the quantities and status are
@@ -363,21 +342,20 @@ async fn alter(
     id: OrderId,
     key: Option<&IdempotencyKey>,
     mut known: Box<KnownOrder>,
-    ReplaceOrCancel { symbol, kind }: ReplaceOrCancel,
+    kind: RequestKind,
     is_same: &impl Fn(&ExecutedRequest) -> bool,
 ) -> Answered {
     let cl_ord_id = cl_ord_id_of(app, key);
-    let mut request = ExchangeRequest {
+    let request = ExchangeRequest {
         first_attempt: trader.first_attempt,
         cl_ord_id,
         string: key.and_then(|key| key.full_text_if_needed(cl_ord_id)),
         instrument: known.order.terms.instrument,
-        symbol,
         side: known.order.terms.side,
         account: wire::AccountId(0),
         kind,
     };
-    match send_request(app, trader, known.owner, &mut request).await? {
+    match send_request(app, trader, known.owner, &request).await? {
         RequestOutcome::Reported(report) if report.order == id => {
             if matches!(kind, RequestKind::Replace(..)) {
                 known.cl_ord_id = cl_ord_id;
@@ -410,16 +388,9 @@ pub(crate) async fn cancel_all(
 ) -> Answered {
     trading_day::check(app, trader).await?;
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
-    let is_remembered = key.is_some() && app.state().rules.remembers_mass_cancels();
-    if key.is_some() && !is_remembered {
-        catch_up_with_first_attempt(app, trader).await;
-    }
-    let (scope, instrument, symbol) = match symbol {
-        Some(symbol) => {
-            let terms = instrument(&app.state(), symbol)?.terms;
-            (CancelScope::Symbol, terms.instrument, terms.symbol)
-        }
-        None => (CancelScope::Session, InstrumentId(0), Symbol::default()),
+    let (scope, instrument) = match symbol {
+        Some(symbol) => (CancelScope::Instrument, instrument(&app.state(), symbol)?.terms.instrument),
+        None => (CancelScope::Session, InstrumentId(0)),
     };
     let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { only, .. } if only.is_none_or(|only| only == instrument));
     if let Some(ExecutedRequest::CancelledAll { orders, .. }) =
@@ -427,20 +398,12 @@ pub(crate) async fn cancel_all(
     {
         return cancelled(orders);
     }
-    let scope = if is_remembered { CancelScope::Idempotent } else { scope };
-    let orders = mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?;
+    let scope = if key.is_some() { CancelScope::Idempotent } else { scope };
+    let orders = mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument).await?;
     // Check again whether the idempotency key was used for another symbol. A lagging node misses that above,
     // and then mistakes the earlier request's event for this request's result, because their keys are equal.
     find_repeated(app, trader, key.as_ref(), is_same)?;
     cancelled(orders)
-}
-
-/// A mass cancel may be a retry of a request that another web node has just executed. Cancelling again would remove the
-/// orders placed since, so this catches up with the log. If that fails the request goes on, because leaving the old orders
-/// in the book would be worse.
-async fn catch_up_with_first_attempt(app: &App, trader: Trader) {
-    _ = catch_up_if_possible(app, trader).await;
-    AnsweredOrders::wait_until_reflected(app).await;
 }
 
 /// Cancels all orders of the key's participant, or the order `only`, and turns its kill switch if `trading` is given.
@@ -452,13 +415,16 @@ pub(super) async fn cancel_for_participant(
     only: Option<OrderId>,
     trading: Option<Trading>,
 ) -> Result<u32, Problem> {
-    require_rules_6(app, "participant")?;
     let request =
         format!("participant {} {}", only.map_or(0, |order| order.0), trading.map_or(0, |it| 1 + it as u8));
     let key = key.map(|key| key.for_request(&request));
     if key.is_some() {
         trading_day::check(app, trader).await?;
-        catch_up_with_first_attempt(app, trader).await;
+        // This may be a retry of a request that another web node has just executed. Cancelling again would remove
+        // the orders placed since, so catch up with the log. If that fails the request goes on, because leaving the
+        // old orders in the book would be worse.
+        _ = catch_up(app, trader).await;
+        AnsweredOrders::wait_until_reflected(app).await;
     }
     if let Some(ExecutedRequest::CancelledAll { orders, .. }) =
         find_repeated(app, trader, key.as_ref(), |_| true)?
@@ -466,7 +432,7 @@ pub(super) async fn cancel_for_participant(
         return Ok(orders);
     }
     let (cl_ord_id, scope) = (cl_ord_id_of(app, key.as_ref()), CancelScope::Participant { only, trading });
-    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0), Symbol::default()).await
+    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0)).await
 }
 
 /// Sends a mass cancel, and returns how many orders it has cancelled.
@@ -476,20 +442,18 @@ async fn mass_cancel(
     cl_ord_id: ClOrdId,
     scope: CancelScope,
     instrument: InstrumentId,
-    symbol: Symbol,
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
-    let mut request = ExchangeRequest {
+    let request = ExchangeRequest {
         first_attempt: trader.first_attempt,
         cl_ord_id,
         string: None,
         instrument,
-        symbol,
         account: wire::AccountId(0),
         side: Side::Buy,
         kind,
     };
-    match send_request(app, trader, owner_of_new_orders(app, trader).await?, &mut request).await? {
+    match send_request(app, trader, owner_of_new_orders(app, trader).await?, &request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
             Ok(orders)
@@ -502,7 +466,6 @@ async fn mass_cancel(
 pub(super) async fn cancel_all_after(app: &App, trader: Trader, mut fields: Fields) -> Answered {
     let timeout_ms = Fields::required("timeout", fields.number("timeout", 0..=MAX_TIMEOUT_MS)?)?;
     fields.finish()?;
-    require_rules_6(app, "timeout")?;
     let deadline = (timeout_ms > 0).then(|| app.clock.now().saturating_add(Nanos::from_millis(timeout_ms)));
     Deadlines::set_for_key(app, trader, timeout_ms).await?;
     Ok((StatusCode::OK, Answer::CancelTime(deadline)))
@@ -518,7 +481,7 @@ pub(crate) async fn cancel_after(
     // Disable the check that rejects retries from an earlier trading day: setting a deadline twice is
     // harmless.
     trader.first_attempt = None;
-    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0), Symbol::default()).await.map(|_| ())
+    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0)).await.map(|_| ())
 }
 
 /// The id under which the engine records this API key's new orders. Every web node uses the same one, so that
@@ -542,19 +505,7 @@ async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Pro
 /// shows which sessions share the key. [`owner_of_new_orders`] needs that to choose the order's session. API
 /// keys that are stored in the log never wait.
 fn awaits_logon(state: &ExchangeState, trader: Trader) -> bool {
-    !trader.session.is_key()
-        && state.has_rules_6()
-        && state.keyring.logon_token(trader.session) != Some(trader.token)
-}
-
-/// Rejects a field that needs rules version 6 until that version is active. A gateway of an earlier release
-/// might silently ignore the field's FIX tag.
-pub(crate) fn require_rules_6(app: &App, field: &'static str) -> Result<(), Problem> {
-    if app.state().has_rules_6() {
-        return Ok(());
-    }
-    let detail = "this needs the exchange's rules 6, which are not active yet: ask the exchange";
-    Err(Problem::rule(field, Code::Rejected, detail))
+    !trader.session.is_key() && state.keyring.logon_token(trader.session) != Some(trader.token)
 }
 
 /// The request types in a batch or on a WebSocket. Each request is an object with exactly one of these
@@ -651,14 +602,13 @@ async fn send_request(
     app: &App,
     trader: Trader,
     owner: SessionId,
-    request: &mut ExchangeRequest,
+    request: &ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
         let detail = "this listener accepts no orders";
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));
     };
     trading_day::check(app, trader).await?;
-    request.first_attempt = request.first_attempt.filter(|_| app.state().rules.rejects_late_retries());
     router.request(trader.session, owner, request).await.map_err(unanswered)
 }
 
@@ -666,7 +616,6 @@ async fn send_request(
 pub(super) fn unanswered(error: RequestError) -> Problem {
     let (status, code) = match error {
         RequestError::Duplicate => return idempotency::in_progress(),
-        RequestError::QueueFull => (StatusCode::TOO_MANY_REQUESTS, Code::TooManyRequests),
         RequestError::Unreachable => (StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable),
         RequestError::Unknown => (StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown),
     };
@@ -710,10 +659,6 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
         }
         RequestOutcome::GatewayRejected { reason, retryable: false } => {
             Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, reason))
-        }
-        RequestOutcome::Lost => {
-            let detail = RequestError::Unknown.to_string();
-            Err(Problem::new(StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown, detail))
         }
     }
 }
@@ -761,7 +706,7 @@ pub(super) async fn show(app: &App, trader: Trader, target: &Target) -> Result<O
         return Ok(order);
     }
     // This node may have applied the cancellation, and not yet the events that follow it.
-    catch_up_if_possible(app, trader).await?;
+    catch_up(app, trader).await?;
     Ok(successors::joined(app, trader, id)?.unwrap_or(order))
 }
 
@@ -789,14 +734,6 @@ pub(super) fn find_finished(
     let found =
         from.and_then(|from| log.find_from(from, MAX_SEARCHED, &|finished| { finished.view.order } == id));
     found.map_err(|error| super::history_unavailable(&error))
-}
-
-/// An instrument's symbol, and the decimals of its prices and quantities.
-fn symbol_and_decimals(app: &App, instrument: InstrumentId) -> Result<(Symbol, Decimals), Problem> {
-    let terms = app.state().orders.instrument(instrument).map(|it| it.terms);
-    terms
-        .map(|terms| (terms.symbol, Decimals::of(&terms)))
-        .ok_or_else(|| refusals::of(RejectReason::UnknownInstrument, None))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! `First-Attempt-Day` in all attempts of a request, which are rejected once the day has ended. The value is
 //! a timestamp of the log, so neither the client's clock nor the delay of a request matters. This node checks
 //! first and returns the error to the client. The day can still end while the request is in flight to the
-//! engine, so since rules version 8 the engine checks again.
+//! engine, so the engine checks again.
 
 use super::fields::whole;
 use super::guard::Trader;

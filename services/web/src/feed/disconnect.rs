@@ -71,7 +71,6 @@ impl CancelOnDisconnect {
                 "this connection has cancelOnDisconnect for another key: use one connection for each key";
             return Err(Problem::rule("token", Code::InvalidField, detail));
         }
-        trading::require_rules_6(app, REQUEST)?;
         self.armed = (timeout_ms > 0).then(|| (trader, Duration::from_millis(timeout_ms)));
         let (app, owner) = (Arc::clone(app), self.owner);
         Ok(queue.push(Subject::All).run(move || async move {

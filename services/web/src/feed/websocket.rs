@@ -8,7 +8,7 @@ use super::disconnect::{self, CancelOnDisconnect};
 use super::outlet::{Disconnected, Outlet};
 use super::subscriber::{Subscriber, SubscriptionRequest};
 use crate::api::fields::Fields;
-use crate::api::{BatchResult, Code, MAX_MESSAGE_LEN, Problem, RequestQueue, Trader, trading};
+use crate::api::{BatchResult, Code, MAX_MESSAGE_LEN, Problem, RequestQueue, Trader, guard, trading};
 use crate::app::App;
 use crate::rate_limit;
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
@@ -172,6 +172,7 @@ impl Client {
         let trader = self.trader.ok_or_else(|| Trader::missing_token("token"))?;
         trader.count(app, 1)?;
         trader.revalidated(app)?.require(Scopes::TRADE)?;
+        guard::check_rules(app)?;
         let Ok(permit) = self.answers.clone().try_reserve_owned() else {
             let detail = format!("one connection may have {MAX_REQUESTS} requests in progress");
             let status = axum::http::StatusCode::TOO_MANY_REQUESTS;

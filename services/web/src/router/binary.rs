@@ -1,30 +1,27 @@
-//! A gateway session over the binary protocol, available since rules version 6.
+//! A gateway session over the binary protocol.
 //!
 //! The `client` crate does the transport: it batches the ledger operations of concurrent HTTP requests, and
 //! fails over between gateways. This module translates requests and reports. An order request is resolved by
 //! its last report, so that the response includes any immediate fills.
 
-use super::ledger::LedgerOutcome;
-use super::report::{LedgerReport, LedgerResult, ReportedBalance};
+use super::report::{LedgerOutcome, LedgerReport, LedgerResult, ReportedBalance};
 use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
-use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
+use crate::order_attributes::AttributedTerms;
+use crate::pending::{OrderReport, PendingRequests, RequestOutcome};
 use client::{
-    Answer, AttributeValue, AttributedOrder, AttributedReplace, CancelOrder, Client, ConditionalOrder,
-    ConditionalReplace, Config, Connector, Error, ExecutionKind, ExecutionReport, IdempotentMassCancel,
-    MassCancel, NewOrder, OperationResult, Operations, Outcome, RejectCode, ReplaceOrder, Report, Request,
-    Stream,
+    Answer, AttributeValue, AttributedOrder, AttributedReplace, CancelOrder, Client, Config, Error,
+    ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations,
+    OrderTerms, Outcome, RejectCode, ReplaceOrder, Report, Request,
 };
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use wire::attachment::TooOld;
 use wire::batch::{HistoryId, Operation};
 use wire::event::RejectReason;
 use wire::keys::ActsFor;
-use wire::stops::{StopLoss, Trail};
 use wire::terms::MassScope;
-use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
+use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Qty, Seq, SessionId};
 
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,15 +33,6 @@ const TRUSTED_IN_FLIGHT: usize = 4_096;
 /// The most ledger batches in flight. That is enough for eight HTTP batch requests of maximum size, so the
 /// node can keep accepting requests while earlier ones wait for the loggers to sync to disk.
 const MAX_BATCHES: usize = 128;
-
-impl Connector for SessionConfig {
-    async fn connect(&self, attempt: usize) -> io::Result<Box<dyn Stream>> {
-        let at = attempt
-            .checked_rem(self.gateways.len())
-            .ok_or_else(|| io::Error::other("no gateway is configured"))?;
-        self.open_stream(self.gateways[at]).await
-    }
-}
 
 /// Starts the session. Its reports resolve the `pending` requests about orders.
 pub(super) fn start(session: SessionConfig, pending: Arc<PendingRequests>) -> Client {
@@ -91,7 +79,7 @@ impl OrderReports {
             _ => return,
         };
         if let Ok(id) = ClOrdId::key_of(&id) {
-            self.pending.resolve_reported(self.owner(owner), id, Some(event), outcome);
+            self.pending.resolve_reported(self.owner(owner), id, event, outcome);
         }
     }
 
@@ -110,7 +98,7 @@ impl OrderReports {
             qty: report.terms.quantity,
             filled: report.filled_quantity,
             open: report.open_quantity,
-            average: AveragePrice::Of(report.notional),
+            notional: report.notional,
         };
         match (ClOrdId::key_of(&report.request_id), &mut self.reporting) {
             (Ok(id), _) if report.kind != ExecutionKind::Status => self.reporting = Some((id, order)),
@@ -125,7 +113,7 @@ impl OrderReports {
             self.pending.resolve_reported(
                 self.owner(report.on_behalf_of),
                 id,
-                Some(order.event),
+                order.event,
                 RequestOutcome::Reported(order),
             );
         }
@@ -141,7 +129,7 @@ pub(super) async fn request(
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
     let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-    let message = message(owner, request).ok_or(RequestError::Unreachable)?;
+    let message = message(owner, request);
     let answer = client.request(match request.first_attempt {
         Some(first_attempt) => Request::Dated { first_attempt, request: Box::new(message) },
         None => message,
@@ -188,104 +176,54 @@ fn rejection(error: Error) -> Result<(String, bool), RequestError> {
     }
 }
 
-/// Converts a request to the binary protocol. Returns `None` for the kinds that only FIX sessions send.
+/// Converts a request to the binary protocol.
 fn message(
     on_behalf_of: SessionId,
     &ExchangeRequest { cl_ord_id, string, instrument, side, account, kind, .. }: &ExchangeRequest,
-) -> Option<Request> {
+) -> Request {
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) =
         (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
-    // Only gateways of rules 10 and later know the messages with a list of attributes, and no order has a newer
-    // attribute before those rules are active.
-    if let RequestKind::New(order, _)
-    | RequestKind::NewForAmount(order, ..)
-    | RequestKind::Replace(_, order, ..) = kind
-        && order.attributes.iter().any(|(attribute, _)| attribute.since.has_contracts())
-    {
-        let named = order.attributes.restated().iter();
-        let attributes = named.map(|(attribute, value)| AttributeValue::new(attribute, value)).collect();
-        let new = AttributedOrder {
-            account,
-            on_behalf_of,
-            ..AttributedOrder::new(request_id, order.requested().into(), attributes)
-        };
-        return Some(match kind {
-            RequestKind::Replace(original, ..) => {
-                let AttributedOrder { terms, short_sale, attributes, parties, request_id, .. } = new;
-                let original_id = text(original);
-                AttributedReplace {
-                    terms,
-                    order_id,
-                    on_behalf_of,
-                    short_sale,
-                    attributes,
-                    parties,
-                    request_id,
-                    original_id,
-                }
-                .into()
+    let listed = |order: &AttributedTerms| {
+        let named = order.attributes.restated();
+        named.iter().map(|(attribute, value)| AttributeValue::new(attribute, value)).collect()
+    };
+    match kind {
+        RequestKind::New(order, amount) => {
+            let mut terms = OrderTerms::from(order.requested());
+            if amount.is_some() {
+                terms.quantity = Qty(0);
             }
-            RequestKind::NewForAmount(.., (amount, _)) => AttributedOrder { amount, ..new }.into(),
-            _ => new.into(),
-        });
-    }
-    // Gateways of release 0.5.0 lack the messages with a list of attributes, so these conditions use their own.
-    if let RequestKind::New(order, _) | RequestKind::Replace(_, order, ..) = kind
-        && let named = order.attributes.restated()
-        && !named.is_empty()
-    {
-        let terms = order.requested().into();
-        let StopLoss { stop_price: stop_loss_price, limit: stop_loss_limit, .. } =
-            named.stop_loss().unwrap_or_default();
-        let Trail { ticks: trail_ticks, basis_points: trail_basis_points, .. } =
-            named.trail().unwrap_or_default();
-        return Some(match kind {
-            RequestKind::Replace(order, ..) => ConditionalReplace {
-                terms,
-                order_id,
-                on_behalf_of,
-                stop_loss_price,
-                stop_loss_limit,
-                trail_ticks,
-                trail_basis_points,
-                request_id,
-                original_id: text(order),
+            let amount = amount.unwrap_or(Money(0));
+            if order.attributes.is_empty() {
+                return NewOrder { account, amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into();
             }
-            .into(),
-            _ => ConditionalOrder {
-                terms,
-                account,
-                on_behalf_of,
-                stop_loss_price,
-                stop_loss_limit,
-                trail_ticks,
-                trail_basis_points,
-                request_id,
-            }
-            .into(),
-        });
-    }
-    Some(match kind {
-        RequestKind::New(order, _) => {
-            NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, order.terms.into()) }.into()
-        }
-        RequestKind::NewForAmount(order, _, (amount, _)) => {
-            let terms = client::OrderTerms { quantity: wire::Qty(0), ..order.terms.into() };
-            NewOrder { account, amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into()
+            let new = AttributedOrder::new(request_id, terms, listed(&order));
+            AttributedOrder { account, amount, on_behalf_of, ..new }.into()
         }
         RequestKind::Cancel(order) => {
             CancelOrder { instrument, side, order_id, on_behalf_of, request_id, original_id: text(order) }
                 .into()
         }
-        RequestKind::Replace(order, terms, ..) => ReplaceOrder {
-            terms: terms.terms.into(),
-            order_id,
-            on_behalf_of,
-            request_id,
-            original_id: text(order),
+        RequestKind::Replace(original, order) => {
+            let (terms, original_id) = (order.requested().into(), text(original));
+            if order.attributes.restated().is_empty() {
+                return ReplaceOrder { terms, order_id, on_behalf_of, request_id, original_id }.into();
+            }
+            let AttributedOrder { terms, short_sale, attributes, parties, request_id, .. } =
+                AttributedOrder::new(request_id, terms, listed(&order));
+            AttributedReplace {
+                terms,
+                order_id,
+                on_behalf_of,
+                short_sale,
+                attributes,
+                parties,
+                request_id,
+                original_id,
+            }
+            .into()
         }
-        .into(),
         RequestKind::CancelAll(CancelScope::Idempotent) => {
             IdempotentMassCancel { instrument, on_behalf_of, request_id }.into()
         }
@@ -299,7 +237,7 @@ fn message(
                     trading,
                     ..all
                 },
-                CancelScope::Symbol => {
+                CancelScope::Instrument => {
                     MassCancel { scope: MassScope::Instrument, subject: instrument.0, ..all }
                 }
                 CancelScope::SessionAfter { ms, is_of_node } => MassCancel {
@@ -311,8 +249,7 @@ fn message(
             }
             .into()
         }
-        RequestKind::Status | RequestKind::Ledger(_) => return None,
-    })
+    }
 }
 
 /// Sends ledger operations and returns the outcome of each. They are sent on behalf of `key`, an API key
@@ -373,7 +310,7 @@ fn ledger_report(OperationResult { first, further }: &OperationResult) -> Ledger
         first: Some(first.first_request).filter(|first| *first != Seq(0)),
         amount: (first.currency != CurrencyId(0) || first.outcome == Outcome::Repeated)
             .then_some(Money(received)),
+        currency: None,
         balances: balances.flatten().collect(),
-        ..LedgerReport::default()
     }
 }

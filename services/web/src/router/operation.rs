@@ -6,7 +6,15 @@ use wire::attachment::Attachment;
 use wire::batch::{
     Action, ActionBody, ActionKind, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Operation, Transfer, operation_len,
 };
-use wire::{AttachmentBuffer, AttachmentKind, ClOrdId};
+use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId};
+
+/// A currency's id, code and decimals, as needed to parse and encode amounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Currency {
+    pub(crate) id: CurrencyId,
+    pub(crate) code: CurrencyCode,
+    pub(crate) decimals: u8,
+}
 
 /// An operation with its attachments.
 #[derive(Clone, Debug, PartialEq, Eq)]

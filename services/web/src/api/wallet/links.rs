@@ -66,7 +66,7 @@ impl Ledger for ParticipantView<'_> {
     }
 
     fn has_text_references(&self) -> bool {
-        self.0.rules.has_text_references()
+        true
     }
 
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)> {
@@ -206,7 +206,7 @@ pub(in crate::api) async fn poll(
     Ok(json(&listing))
 }
 
-/// Executes steps of transfers between clusters, and of repairs. Needs rules 6.
+/// Executes steps of transfers between clusters, and of repairs.
 #[utoipa::path(
     post, path = STEPS_PATH, tag = "clusters", operation_id = "executeLinkSteps", request_body = Steps,
     responses(

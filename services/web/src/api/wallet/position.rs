@@ -8,7 +8,7 @@
 use super::probes::Probe;
 use super::{requests, submit};
 use crate::api::fields::Fields;
-use crate::api::guard::Trader;
+use crate::api::guard::{Trader, check_rules};
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::OwnedOperation;
@@ -89,9 +89,7 @@ pub(crate) async fn check_not_lost(
     let is_known = || {
         let state = app.state();
         let last = state.place.outbound;
-        !state.has_rules_6()
-            || history
-                .map_or(seq <= last.0, |history| state.wallet.sent.links.has(Position { history, seq }, last))
+        history.map_or(seq <= last.0, |history| state.wallet.sent.links.has(Position { history, seq }, last))
     };
     if !is_known() {
         // The client may have got its position from a web node that is ahead of this one, so catch up first.
@@ -155,6 +153,12 @@ pub(crate) async fn wait_for_time(
 /// whichever sequencer leads and however far the loggers lag. Waiting for the probe's event is therefore
 /// sufficient, and does not rely on clocks.
 pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
+    // Box the rare case, or its state would enlarge the future of every order.
+    Box::pin(wait_for_probe(app, trader)).await
+}
+
+async fn wait_for_probe(app: &App, trader: Trader) -> Result<(), Problem> {
+    check_rules(app)?;
     let began = Instant::now();
     let last = app.probes.last_of(trader.session);
     let probed = async {
@@ -180,12 +184,6 @@ pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
             Err(Problem::not_current(&app.progress, app.clock.now(), &then))
         }
     }
-}
-
-/// Calls [`catch_up`], unless the rules are too old to have a request without effect.
-pub(crate) async fn catch_up_if_possible(app: &App, trader: Trader) -> Result<(), Problem> {
-    // Box the rare case, or its state would enlarge the future of every order.
-    if app.state().has_rules_6() { Box::pin(catch_up(app, trader)).await } else { Ok(()) }
 }
 
 /// Sends a request that the engine always rejects. Its id is from a reserved range, so it cannot collide with a

@@ -2,7 +2,6 @@
 
 use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
-use crate::idempotency;
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use wire::batch::{Action, Operation, RefusalDetail};
@@ -203,22 +202,10 @@ fn cluster_of_account(state: &ExchangeState, operation: &Operation<'_>, leg: u8)
     state.wallet.accounts.moved_to(state.wallet.find(&state.ledger, account)?)
 }
 
-/// The error for a request that needs ledger batches, before rules version 6 is active.
-pub(super) fn needs_rules_6() -> Problem {
-    let detail = "groups, reversals, metadata, value dates, changes of accounts, and legs that are more than 6, above 2^63 units or have a code or reference need rules 6: an operator activates them with `lockstep rules 6`";
-    Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)
-}
-
 /// The error for an API key that may not change the status or limits of accounts.
 pub(super) fn not_a_manager() -> Problem {
     let detail = "this key may not change the status or limits of accounts: that needs the scope manage, or `manage_accounts = true` in the web node's key file";
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail)
-}
-
-/// The error for an id whose first request is still in progress.
-pub(super) fn in_progress() -> Problem {
-    idempotency::in_progress()
-        .saying("a request with this transaction_id is in progress: wait for its answer")
 }
 
 /// The error for an account that has moved to another cluster.

@@ -7,8 +7,8 @@ use super::answers::{
 use super::holds::{HoldsPage, Paging};
 use super::lookup::find_with_position;
 use super::position::{
-    Freshness, catch_up, catch_up_if_possible, check_not_lost, history_of, read_history, wait_for_position,
-    wait_for_time, with_position,
+    Freshness, catch_up, check_not_lost, history_of, read_history, wait_for_position, wait_for_time,
+    with_position,
 };
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::errors;
@@ -122,7 +122,7 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
 /// it.
 async fn catch_up_for(app: &App, trader: Trader, name: Option<&String>) -> Result<(), Problem> {
     let is_unknown = name.is_some_and(|name| own_account(&app.state(), trader, name).is_err());
-    if is_unknown { catch_up_if_possible(app, trader).await } else { Ok(()) }
+    if is_unknown { catch_up(app, trader).await } else { Ok(()) }
 }
 
 /// Lists the accounts of this key's owner.
@@ -473,7 +473,7 @@ pub(in crate::api) async fn transfer(
     let (mut known, mut position) = find_with_position(&app, owner, id)?;
     // Catch up before reporting an unknown id. The client will conclude that the request was not executed,
     // but another node may have just acknowledged it.
-    if known.is_none() && !freshness.is_consistent() && app.state().has_rules_6() {
+    if known.is_none() && !freshness.is_consistent() {
         catch_up(&app, trader).await?;
         (known, position) = find_with_position(&app, owner, id)?;
     }

@@ -116,14 +116,8 @@ pub(super) struct Details {
 }
 
 impl Details {
-    fn read(state: &ExchangeState, fields: &mut Fields) -> Result<Self, Problem> {
+    fn read(fields: &mut Fields) -> Result<Self, Problem> {
         let reference = reference(fields)?;
-        if reference.as_ref().is_some_and(|reference| !reference.text.is_empty())
-            && !state.rules.has_text_references()
-        {
-            let detail = "reference must be a UUID, or 32 hexadecimal digits, until `lockstep rules 7`";
-            return Err(Problem::field("reference", detail));
-        }
         Ok(Self { reference, metadata: metadata(fields)?, value_date: fields.time("value_date")? })
     }
 
@@ -206,24 +200,12 @@ impl PartlyParsed {
     /// Parses the request's remaining fields. `spare` is a generated id, used if the client gave none and
     /// this kind of request does not require one.
     pub(super) fn read(mut self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
-        let (own, strings) = (self.id, std::mem::take(&mut self.strings));
-        let needs_strings = |request: &Request| match request {
-            Request::Ready(operation) => operation.get().strings().next().is_some(),
-            _ => own.is_some_and(|id| strings.get().attached_string(id).is_some()),
-        };
-        let request = match self.read_keys(app, trader, spare)? {
+        let strings = std::mem::take(&mut self.strings);
+        Ok(match self.read_keys(app, trader, spare)? {
             Request::Ready(operation) => Request::Ready(operation.with_strings(&strings)),
-            Request::EndHold(end) => Request::EndHold(PostOrVoid { strings: strings.clone(), ..end }),
-            Request::Reverse(reversal) => Request::Reverse(Reversal { strings: strings.clone(), ..reversal }),
-        };
-        if needs_strings(&request) && !app.state().has_rules_6() {
-            let field = if own.is_some_and(ClOrdId::is_hashed) { TRANSACTION_ID } else { "account" };
-            let detail = format!(
-                "{field} has up to 20 ASCII characters, or is a UUID or another usual id, until `lockstep rules 6`"
-            );
-            return Err(Problem::field(field, detail));
-        }
-        Ok(request)
+            Request::EndHold(end) => Request::EndHold(PostOrVoid { strings, ..end }),
+            Request::Reverse(reversal) => Request::Reverse(Reversal { strings, ..reversal }),
+        })
     }
 
     fn read_keys(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
@@ -246,7 +228,7 @@ impl PartlyParsed {
             Kind::Legs => return legs(&app.state(), required()?, fields).map(Request::Ready),
             Kind::Post => return hold_end(id, own.is_some(), HoldAction::Post, fields),
             Kind::Void => return hold_end(id, own.is_some(), HoldAction::Void, fields),
-            Kind::Reverse => return reversal(&app.state(), fields).map(Request::Reverse),
+            Kind::Reverse => return reversal(fields).map(Request::Reverse),
             Kind::Status => status(id, &mut fields)?,
             Kind::Limits => limits(&app.state(), id, &mut fields)?,
             Kind::Metadata => {
@@ -411,7 +393,7 @@ fn transfer(
         TransferMode::Hold => fields.number("timeout", 1..=u64::from(u32::MAX))?.unwrap_or(0),
         TransferMode::Immediate => 0,
     };
-    let details = Details::read(state, &mut fields)?;
+    let details = Details::read(&mut fields)?;
     let reference = details.reference_bytes();
     fields.finish()?;
     let terms = batch::Transfer {
@@ -435,7 +417,7 @@ fn legs(state: &ExchangeState, id: ClOrdId, mut fields: Fields) -> Result<OwnedO
     let currency = currency(state, &mut fields)?;
     let items = fields.objects("legs", &(2..=MAX_BATCH_LEGS))?;
     let code = code(&mut fields)?.unwrap_or(0);
-    let details = Details::read(state, &mut fields)?;
+    let details = Details::read(&mut fields)?;
     let reference = details.reference_bytes();
     fields.finish()?;
     let leg = |mut item: Fields| {
@@ -475,9 +457,9 @@ fn hold_end(
     }))
 }
 
-fn reversal(state: &ExchangeState, mut fields: Fields) -> Result<Reversal, Problem> {
+fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
     let original = earlier_id(&mut fields, TRANSACTION_ID);
-    let (code, details) = (code(&mut fields)?, Details::read(state, &mut fields)?);
+    let (code, details) = (code(&mut fields)?, Details::read(&mut fields)?);
     fields.finish()?;
     Ok(Reversal { original: original?, code, details, strings: AttachmentBuffer::default() })
 }

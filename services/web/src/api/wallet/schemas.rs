@@ -17,7 +17,6 @@ pub(crate) struct NewAccount {
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
 }
 
@@ -48,15 +47,12 @@ pub(crate) struct BalanceTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to
-    /// 128 bytes.
+    /// A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
-    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601. Requires rules version
-    /// 6.
+    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
     value_date: Option<u64>,
 }
@@ -85,18 +81,15 @@ pub(crate) struct NewHold {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to
-    /// 128 bytes.
+    /// A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Seconds until the hold expires and its money is released. Default: no expiry.
     #[schema(minimum = 1)]
     timeout: Option<u32>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
-    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601. Requires rules version
-    /// 6.
+    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
     value_date: Option<u64>,
 }
@@ -117,15 +110,12 @@ pub(crate) struct LegsTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to
-    /// 128 bytes.
+    /// A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
-    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601. Requires rules version
-    /// 6.
+    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
     value_date: Option<u64>,
 }
@@ -197,15 +187,12 @@ pub(crate) struct NewReversal {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to
-    /// 128 bytes.
+    /// A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
-    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601. Requires rules version
-    /// 6.
+    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
     value_date: Option<u64>,
 }
@@ -220,15 +207,12 @@ pub(crate) struct ReversalOf {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to
-    /// 128 bytes.
+    /// A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
-    /// Requires rules version 6.
     metadata: Option<BTreeMap<String, String>>,
-    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601. Requires rules version
-    /// 6.
+    /// The value date for the client's accounting, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
     value_date: Option<u64>,
 }

@@ -1,7 +1,6 @@
 //! Sends ledger operations to the exchange and interprets the reports.
 //!
-//! Operations travel in batches over the binary protocol, or as single FIX messages before rules version 6. A
-//! successful transfer's response normally needs only its report, so it does not wait for this node's state.
+//! A successful transfer's response normally needs only its report, so it does not wait for this node's state.
 //! For retries, account openings and some rejections, `Checker` waits for the events and completes the report
 //! from the state.
 
@@ -13,8 +12,7 @@ use crate::api::problem::{Code, Problem};
 use crate::api::trading::unanswered;
 use crate::app::App;
 use crate::router::{
-    Currency, FixHandle, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, OrderRouter,
-    OwnedOperation, RequestError, Route, request_operations,
+    Currency, LedgerOutcome, LedgerReport, LedgerResult, OwnedOperation, RequestError, request_operations,
 };
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
@@ -31,8 +29,7 @@ use wire::{CurrencyId, Nanos};
 pub(super) enum Order {
     /// The later operations are executed regardless.
     Independent,
-    /// The later operations are rejected as retryable too, which preserves their order. Since rules
-    /// version 7.
+    /// The later operations are rejected as retryable too, which preserves their order.
     Kept,
 }
 
@@ -66,55 +63,18 @@ async fn submit_once(
         let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
         return vec![Err(problem); operations.len()];
     };
-    let has_batches = app.state().has_rules_6();
-    let in_order =
-        order == Order::Kept && operations.len() > 1 && app.state().rules.keeps_order_of_operations();
-    let outcomes = match router.route(trader.session, has_batches).await {
-        Ok(Route::Binary(client)) => {
+    let in_order = order == Order::Kept && operations.len() > 1;
+    let outcomes = match router.client(trader.session).await {
+        Ok(client) => {
             let key = Some(trader.session).filter(|session| session.is_key());
             request_operations(&client, key, operations, in_order, |id| {
                 currency(&app.state(), id).map(|found| found.code)
             })
             .await
         }
-        Ok(Route::Fix(handle)) => {
-            return submit_as_messages(app, router, &handle, trader, operations).await;
-        }
         Err(error) => vec![Err(error); operations.len()],
     };
     outcomes.into_iter().map(|outcome| report_of(app, outcome)).collect()
-}
-
-/// Sends operations as individual FIX messages, for rules versions 3 to 5, which have no batches.
-async fn submit_as_messages(
-    app: &App,
-    router: &OrderRouter,
-    handle: &FixHandle,
-    trader: Trader,
-    operations: &[OwnedOperation],
-) -> Vec<Result<LedgerReport, Problem>> {
-    let chains = operations.split_inclusive(|operation| !operation.get().is_linked);
-    let requests = chains.flat_map(|chain| match chain {
-        [alone] => {
-            vec![LedgerRequest::of(&alone.get(), currency_of(app, trader, alone)).map(|it| (alone.id(), it))]
-        }
-        _ => vec![None; chain.len()],
-    });
-    let requests: Vec<_> = requests.collect();
-    let sent: Vec<_> = requests.iter().copied().flatten().collect();
-    let mut outcomes = router.request_ledger_in_order(trader.session, handle, &sent).await.into_iter();
-    let result = |request: Option<(_, LedgerRequest)>| {
-        let (_, request) = request.ok_or_else(problems::needs_rules_6)?;
-        let report = report_of(app, outcomes.next().unwrap_or(Err(RequestError::Unknown)))?;
-        let state = app.state();
-        let is_answer = matches!(report.result, LedgerResult::Rejected { .. })
-            || request.was_executed_as(&report, |name| state.wallet.find(&state.ledger, name));
-        // Reports are matched to requests by id alone. If this one describes a different operation, it
-        // belongs to an earlier request with the same id, whose client stopped waiting. Report the id as
-        // reused.
-        if is_answer { Ok(report) } else { Err(problems::reused()) }
-    };
-    requests.into_iter().map(result).collect()
 }
 
 /// The currency that an operation names.
@@ -127,15 +87,6 @@ fn named_currency(operation: &OwnedOperation) -> Option<CurrencyId> {
     }
 }
 
-/// The currency of an operation's amounts, if this node can determine it.
-fn currency_of(app: &App, trader: Trader, operation: &OwnedOperation) -> Option<Currency> {
-    let id = match operation.get().action {
-        Action::Resolve(body) => super::prepare::find_hold(app, trader, body.hold).ok()?.0.currency,
-        _ => named_currency(operation)?,
-    };
-    currency(&app.state(), id)
-}
-
 pub(super) fn currency(state: &ExchangeState, id: CurrencyId) -> Option<Currency> {
     state.ledger.currency(id).map(|known| Currency { id, code: known.code, decimals: known.decimals })
 }
@@ -143,7 +94,6 @@ pub(super) fn currency(state: &ExchangeState, id: CurrencyId) -> Option<Currency
 /// Extracts the engine's report from an outcome, or converts the failure into an HTTP error.
 fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<LedgerReport, Problem> {
     let outcome = outcome.map_err(|error| match error {
-        RequestError::Duplicate => problems::in_progress(),
         RequestError::Unknown => unanswered(error).saying(
             "the exchange has not answered in time, and may have executed the request: retry with the same transaction_id",
         ),
@@ -158,7 +108,6 @@ fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<
         LedgerOutcome::GatewayRejected { reason, retryable: false } => {
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, reason));
         }
-        LedgerOutcome::Lost => return Err(unanswered(RequestError::Unknown)),
     };
     // Reads after this answer include its effect (read your writes).
     app.answered.record_event(report.event);

@@ -138,17 +138,13 @@ fn a_released_checkpoint_opens_whole() {
             };
             assert!(changes(&restored) == changes(&replayed) && !changes(&restored).concat().is_empty());
 
-            // Release 0.5.0 must be able to read a checkpoint until rules 10 are active.
-            for (rules, has_changes) in [(9, false), (10, true)] {
-                let (mut checkpoint, mut again) = (Vec::new(), blank(&cluster, &copy.path().join("history")));
-                restored.rules = wire::Rules(rules);
-                restored.save(&mut checkpoint);
-                again.restore(&mut persist::Reader::new(&checkpoint)).unwrap();
-                let mut logs = again.history.logs.iter();
-                let has_log =
-                    logs.any(|(key, log)| matches!(key, LogKey::AccountChanges(_)) && log.first == 0);
-                assert_eq!((has_log, again.lacks_history()), (has_changes, !has_changes));
-            }
+            // The next checkpoint keeps the rebuilt changes of accounts, although the rules are still the old ones.
+            let (mut checkpoint, mut again) = (Vec::new(), blank(&cluster, &copy.path().join("history")));
+            restored.save(&mut checkpoint);
+            again.restore(&mut persist::Reader::new(&checkpoint)).unwrap();
+            assert!(changes(&again) == changes(&replayed) && !again.lacks_history());
+            let encodings = |state: &ExchangeState| (state.key_encoding, state.next_key_encoding);
+            assert_eq!([encodings(&restored), encodings(&again)], [encodings(&replayed); 2]);
         }
     }
 }

@@ -126,6 +126,10 @@ fn checkpoint_with_short_postings(events: &[Vec<u8>], directory: &Path) -> Vec<u
             RecordLog { written: written as u64, recent, ..RecordLog::default() },
         );
     }
+    state
+        .history
+        .logs
+        .retain(|key, _| !matches!(key, LogKey::AccountChanges(_) | LogKey::AccountMetadata(_)));
     let mut checkpoint = Vec::new();
     state.save_without_additions(&mut checkpoint);
     checkpoint

@@ -5,7 +5,7 @@
 use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
 use crate::order_attributes::AttributedTerms;
 use crate::state::{ExchangeState, entered_as, unplaced_order};
-use fix::decimal;
+use decimals::decimal;
 use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
@@ -16,14 +16,14 @@ use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
 
-pub(crate) use fix::amount::format as amount;
+pub(crate) use decimals::amount::format as amount;
 
 /// Formats an amount as a decimal string, without allocating if the string is short.
 pub(crate) fn short_amount(value: wire::Money, decimals: u8) -> smol_str::SmolStr {
     thread_local!(static DIGITS: std::cell::RefCell<Vec<u8>> = const { std::cell::RefCell::new(Vec::new()) });
     DIGITS.with_borrow_mut(|digits| {
         digits.clear();
-        fix::decimal::write_scaled(digits, value.0, decimals);
+        decimals::decimal::write_scaled(digits, value.0, decimals);
         std::str::from_utf8(digits).expect("digits, a point and a minus").into()
     })
 }

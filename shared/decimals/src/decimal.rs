@@ -20,6 +20,12 @@ pub enum DecimalError {
 /// The largest scale: 10^18 is the largest power of ten in an `i64`.
 pub const MAX_DECIMALS: u8 = 18;
 
+/// The number of decimals that a number is written with, including trailing zeros. Saturates at 255.
+#[must_use]
+pub fn decimals_of(number: &str) -> u8 {
+    number.trim().split_once('.').map_or(0, |(_, fraction)| u8::try_from(fraction.len()).unwrap_or(u8::MAX))
+}
+
 /// Parses a FIX float (`-12.50`, `0012`, `.5`, `3.`; no plus sign, no exponent) into an integer scaled by
 /// 10^`decimals`. Zeros after the last decimal of the scale are accepted, other digits are
 /// [`DecimalError::TooManyDecimals`].
@@ -172,6 +178,12 @@ pub fn write_average(out: &mut Vec<u8>, notional: u128, quantity: u64, price_dec
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn trailing_zeros_count_as_written_decimals() {
+        assert_eq!(["5", "5.", " 0.010 "].map(decimals_of), [0, 0, 3]);
+        assert_eq!(decimals_of(&format!("0.{}", "0".repeat(256))), u8::MAX);
+    }
 
     fn scaled(value: i128, decimals: u8) -> String {
         let mut out = Vec::new();

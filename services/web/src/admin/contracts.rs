@@ -2,8 +2,8 @@
 
 use super::actions::{Action, Context, invalid, price, quantity, requests, text};
 use super::market::{attach_fees, attach_minimum, check_terms, decimals};
+use crate::api::Problem;
 use crate::api::fields::{Fields, Time};
-use crate::api::{Code, Problem};
 use crate::contracts::ListedContract;
 use crate::json::Decimals;
 use crate::listing::FeeTier;

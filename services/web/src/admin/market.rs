@@ -4,6 +4,7 @@ use super::actions::{Action, Context, choice, invalid, price, quantity, requests
 use crate::api::Problem;
 use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
 use cluster::AdminCommand;
+use decimals::decimal::decimals_of;
 use exchange_control::commands;
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{DefineCurrency, DefineInstrument, SetBands};
@@ -169,11 +170,6 @@ impl Action for AddAsset {
         let command = DefineCurrency { currency, decimals: self.decimals, reserved: [0; 5], code };
         Ok(AdminCommand::of(&command).with_value(&FirstFree(1)))
     }
-}
-
-/// The decimals that a number is written with.
-fn decimals_of(number: &str) -> u8 {
-    number.trim().split_once('.').map_or(0, |(_, fraction)| u8::try_from(fraction.len()).unwrap_or(u8::MAX))
 }
 
 pub(super) fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Problem> {

@@ -106,8 +106,7 @@ impl Operator {
 }
 
 fn key_of(token: &str) -> Option<Ed25519KeyPair> {
-    let bytes = (0..token.len()).step_by(2).map(|at| u8::from_str_radix(token.get(at..at + 2)?, 16).ok());
-    Ed25519KeyPair::from_pkcs8(&Zeroizing::new(bytes.collect::<Option<Vec<u8>>>()?)).ok()
+    Ed25519KeyPair::from_pkcs8(&Zeroizing::new(hex::decode(token).ok()?)).ok()
 }
 
 impl FromRequestParts<Arc<Admin>> for Operator {

@@ -3,7 +3,7 @@
 use super::json_tree::{self, Node, Object, shorten};
 use super::problem::{Code, Problem};
 use axum::http::StatusCode;
-use fix::decimal::{self, DecimalError};
+use decimals::decimal::{self, DecimalError};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde_json::{Number, Value};
@@ -305,7 +305,7 @@ impl Fields {
     /// An optional amount of money above zero with at most this number of decimals.
     pub(crate) fn amount(&mut self, name: &'static str, decimals: u8) -> Result<Option<Money>, Problem> {
         let Some(text) = self.decimal_text(name)? else { return Ok(None) };
-        let (code, detail) = match fix::amount::parse(text.as_bytes(), decimals) {
+        let (code, detail) = match decimals::amount::parse(text.as_bytes(), decimals) {
             Ok(amount @ 1..) => return Ok(Some(Money(amount))),
             Ok(_) => (Code::ZeroQuantity, format!("{name} must be above zero")),
             Err(DecimalError::TooManyDecimals) => {

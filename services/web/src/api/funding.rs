@@ -14,9 +14,9 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use http_common::client::HttpClient;
 use node::configuration::PaymentService;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use wire::terms::{Trading, Verification};
@@ -124,10 +124,7 @@ impl<'a> Customer<'a> {
     }
 
     fn account_path(&self) -> String {
-        self.account.bytes().fold("accounts/".to_owned(), |mut path, byte| {
-            _ = write!(path, "%{byte:02X}");
-            path
-        })
+        format!("accounts/{}", utf8_percent_encode(&self.account, NON_ALPHANUMERIC))
     }
 }
 

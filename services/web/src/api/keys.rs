@@ -82,7 +82,7 @@ pub(crate) struct NewKey {
 
 /// Generates a random 256-bit secret, for use as an API token or a session password.
 pub(crate) fn new_token() -> String {
-    format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())
+    hex::encode(rand::random::<[u8; 32]>())
 }
 
 /// The scopes with these names.

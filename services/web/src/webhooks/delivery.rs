@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::feed::Topic;
 use crate::history::History;
 use crate::wallet::Statement;
+use backon::{BackoffBuilder, ExponentialBuilder};
 use http_common::client::HttpClient;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -24,8 +25,12 @@ use wire::{Nanos, Outbound};
 /// The approximate number of postings per page. The cursor is saved after each page, so a killed node
 /// redelivers at most one page.
 const PAGE_LEN: usize = 100;
-const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(300);
+/// The delays between attempts. They double, and never end.
+const RETRIES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_secs(1))
+    .with_max_delay(LONGEST_RETRY)
+    .without_max_times();
 /// How often to poll for postings, because a node that is catching up sends no notifications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -99,15 +104,14 @@ impl Delivery {
         // Wait until the node has caught up. Otherwise a saved cursor that is ahead of the node's state would
         // look as if a restore had discarded its position, and postings would be delivered again.
         self.wait_until_current().await;
-        let mut failures = 0;
+        let mut delays = RETRIES.build();
         loop {
             match self.send_page().await {
-                Ok(true) => failures = 0,
+                Ok(true) => delays = RETRIES.build(),
                 Ok(false) => _ = tokio::time::timeout(POLL_INTERVAL, wakeup.notified()).await,
                 Err(error) => {
                     tracing::warn!(webhook = self.receiver.name, %error, "the webhook waits, since its postings cannot be read");
-                    tokio::time::sleep(retry_delay(failures, None)).await;
-                    failures += 1;
+                    tokio::time::sleep(delays.next().expect("the delays never end")).await;
                 }
             }
         }
@@ -226,7 +230,7 @@ impl Delivery {
             .expect("64 bits of nanoseconds end before the year 9999");
         let data = WebhookData { cluster, participant: participant.0, seq, postings, changes };
         let body = json!(Webhook { kind, timestamp: time.to_string(), data }).to_string();
-        for failures in 0.. {
+        for (failures, backoff) in RETRIES.build().enumerate() {
             // A node that is not current may hold postings that the cluster has given up.
             self.wait_until_current().await;
             let now = (self.app.clock.now().0 / Nanos::SECOND.0).cast_signed();
@@ -242,7 +246,7 @@ impl Delivery {
             };
             self.metrics.failures.inc();
             self.store(unstored);
-            let delay = retry_delay(failures, retry_after);
+            let delay = retry_delay(backoff, retry_after);
             tracing::warn!(
                 webhook = name,
                 seq,
@@ -259,12 +263,9 @@ impl Delivery {
     }
 }
 
-/// Exponential backoff. The receiver's `Retry-After` can lengthen the delay, but not beyond `LONGEST_RETRY`.
-fn retry_delay(failures: u32, retry_after: Option<Duration>) -> Duration {
-    FIRST_RETRY
-        .saturating_mul(2_u32.saturating_pow(failures))
-        .max(retry_after.unwrap_or_default())
-        .min(LONGEST_RETRY)
+/// The receiver's `Retry-After` can lengthen the delay, but not beyond `LONGEST_RETRY`.
+fn retry_delay(backoff: Duration, retry_after: Option<Duration>) -> Duration {
+    retry_after.map_or(backoff, |asked| asked.clamp(backoff, LONGEST_RETRY))
 }
 
 #[cfg(test)]
@@ -273,9 +274,10 @@ mod tests {
 
     #[test]
     fn retries_slow_down_to_a_limit() {
-        let seconds =
-            |failures, asked: Option<u64>| retry_delay(failures, asked.map(Duration::from_secs)).as_secs();
-        assert_eq!([0, 1, 8, 9, u32::MAX].map(|failures| seconds(failures, None)), [1, 2, 256, 300, 300]);
+        let seconds = |failures, asked: Option<u64>| {
+            retry_delay(RETRIES.build().nth(failures).unwrap(), asked.map(Duration::from_secs)).as_secs()
+        };
+        assert_eq!([0, 1, 8, 9, 1_000].map(|failures| seconds(failures, None)), [1, 2, 256, 300, 300]);
         assert_eq!([0, 30, u64::MAX].map(|asked| seconds(0, Some(asked))), [1, 30, 300]);
     }
 }

@@ -48,10 +48,7 @@ type Metadata = BTreeMap<String, String>;
 /// Decodes metadata as a JSON map of strings. The engine treats metadata as opaque, so a FIX client may have
 /// sent arbitrary bytes; those are returned in hexadecimal under the key `hex`.
 pub(crate) fn metadata(bytes: &[u8]) -> Metadata {
-    serde_json::from_slice(bytes).unwrap_or_else(|_| {
-        let digits: Vec<_> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        Metadata::from([("hex".to_owned(), digits.concat())])
-    })
+    serde_json::from_slice(bytes).unwrap_or_else(|_| Metadata::from([("hex".to_owned(), hex::encode(bytes))]))
 }
 
 /// An account's money in one currency.
@@ -496,7 +493,7 @@ fn own_code(posting: &Posting) -> Option<u16> {
 }
 
 fn own_reference(posting: &Posting) -> Option<String> {
-    (posting.reference != [0; 16]).then(|| format!("{:032x}", u128::from_be_bytes(posting.reference)))
+    (posting.reference != [0; 16]).then(|| hex::encode(posting.reference))
 }
 
 /// Changes of balances.

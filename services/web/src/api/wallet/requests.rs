@@ -12,7 +12,7 @@ use crate::idempotency::{IDEMPOTENCY_KEY, IdempotencyKey};
 use crate::router::{Currency, OwnedOperation};
 use crate::state::ExchangeState;
 use axum::http::HeaderMap;
-use fix::decimal::DecimalError;
+use decimals::decimal::DecimalError;
 use smallvec::SmallVec;
 use smol_str::SmolStr;
 use wire::batch::{
@@ -296,7 +296,7 @@ fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) ->
     let is_decimal =
         digits.split('.').all(|part| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit()));
     let parsed =
-        if is_decimal { fix::amount::parse(text.as_bytes(), decimals) } else { Err(DecimalError::Junk) };
+        if is_decimal { decimals::amount::parse(text.as_bytes(), decimals) } else { Err(DecimalError::Junk) };
     parsed.map(Money).map_err(|error| match error {
         DecimalError::TooManyDecimals => {
             let detail =
@@ -337,7 +337,7 @@ pub(super) struct Reference {
 
 pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Problem> {
     let Some(text) = fields.text("reference")? else { return Ok(None) };
-    if let Some(bytes) = wire::hexadecimal(&text.replace('-', "")) {
+    if let Ok(bytes) = hex::FromHex::from_hex(text.replace('-', "")) {
         return Ok(Some(Reference { bytes, text: String::new() }));
     }
     if !(1..=MAX_REFERENCE_LEN).contains(&text.len()) || text.contains(char::is_control) {

@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       long:
-        description: Whether to add the long random runs, the repetitions and the check of the released crates
+        description: Whether to add the long random runs, the repetitions and the check of the public crates
         type: boolean
         default: false
 
@@ -40,7 +40,7 @@ jobs:
       - run: LOCKSTEP_TEST_NO_SKIPS=1 scripts/test long
         if: inputs.long
 
-  released-crates:
+  public-crates:
     if: inputs.long
     runs-on: ubuntu-24.04
     timeout-minutes: 90

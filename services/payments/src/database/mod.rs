@@ -23,7 +23,7 @@
 //! | `mismatches`, `bookings`, `account_statements` | mismatch review, manual bookings, sellers' statements |
 //! | `workers` | [`Database`]: runs blocking database work for asynchronous callers |
 //! | `postgres` | one PostgreSQL connection, with timeouts and reconnection |
-//! | `address`, `tls`, `server_certificate` | PostgreSQL URLs and TLS, compatible with libpq |
+//! | `address`, `tls`, `server_certificate` | PostgreSQL URLs and TLS, with libpq's parameters |
 
 pub mod account_checks;
 pub mod account_statements;
@@ -104,7 +104,11 @@ pub enum DatabaseError {
 
 /// Formats an error with its source, because the outer error hides the server's message.
 fn describe(error: &tokio_postgres::Error) -> String {
-    std::error::Error::source(error).map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
+    let Some(source) = std::error::Error::source(error) else { return error.to_string() };
+    match server_certificate::remedy(error) {
+        Some(remedy) => format!("{error}: {source}. {remedy}"),
+        None => format!("{error}: {source}"),
+    }
 }
 
 impl DatabaseError {

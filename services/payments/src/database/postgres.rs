@@ -265,8 +265,12 @@ async fn connect_to_host(mut config: Config, address: &Address) -> Result<Sessio
                 if error.is_passing() {
                     return Err(error);
                 }
-                if let Some(reason) = handshake.filter(|_| address.crosses_network) {
-                    return Err(needs_tls(&reason));
+                match handshake {
+                    Some(reason) if address.crosses_network => return Err(needs_tls(&reason)),
+                    Some(reason) if *mode == SslMode::Prefer => {
+                        tracing::warn!("sslmode=prefer tries the database without encryption: {reason}");
+                    }
+                    _ => {}
                 }
                 first_error.get_or_insert(error);
             }

@@ -3,11 +3,11 @@
 
 use super::DatabaseError;
 use super::address::{Roots, TlsSettings};
-use super::server_certificate::{Authorities, Verifier};
+use super::server_certificate::AnyHost;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore};
@@ -18,11 +18,6 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 pub(super) fn connector(settings: &TlsSettings) -> Result<MakeRustlsConnect, DatabaseError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Verifier {
-        authorities: authorities(settings, &provider)?,
-        verifies_host: settings.verifies_host,
-        algorithms: provider.signature_verification_algorithms,
-    };
     let versions =
         [(2, &TLS12), (3, &TLS13)].into_iter().filter(|(minor, _)| settings.versions.contains(minor));
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -31,9 +26,16 @@ pub(super) fn connector(settings: &TlsSettings) -> Result<MakeRustlsConnect, Dat
             let reason =
                 "ssl_min_protocol_version and ssl_max_protocol_version must permit TLSv1.2 or TLSv1.3";
             DatabaseError::Address(reason.to_owned())
-        })?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier));
+        })?;
+    let builder = match authorities(settings, &provider)? {
+        Some(authorities) if settings.verifies_host => builder.with_webpki_verifier(authorities),
+        authorities => {
+            let algorithms = provider.signature_verification_algorithms;
+            builder
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(AnyHost { authorities, algorithms }))
+        }
+    };
     let mut config = match &settings.identity {
         Some((certificate, key)) => {
             builder.with_client_cert_resolver(Arc::new(identity(certificate, key, &provider)?))
@@ -85,18 +87,16 @@ fn identity(
 fn authorities(
     settings: &TlsSettings,
     provider: &Arc<CryptoProvider>,
-) -> Result<Option<Authorities>, DatabaseError> {
+) -> Result<Option<Arc<WebPkiServerVerifier>>, DatabaseError> {
     let mut store = RootCertStore::empty();
-    let mut from_file: Vec<CertificateDer<'static>> = Vec::new();
     match &settings.roots {
         Roots::None => return Ok(None),
         Roots::System => {
             store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
         Roots::File(path) => {
-            from_file = read_pem("sslrootcert", path, "a certificate")?;
-            for root in &from_file {
-                store.add(root.clone()).map_err(|error| unusable("sslrootcert", path, error))?;
+            for root in read_pem("sslrootcert", path, "a certificate")? {
+                store.add(root).map_err(|error| unusable("sslrootcert", path, error))?;
             }
         }
     }
@@ -105,12 +105,12 @@ fn authorities(
         return Err(DatabaseError::Address(reason.to_owned()));
     }
     let lists = settings.revocations.as_ref().map(|path| read_pem("sslcrl", path, "a revocation list"));
-    let standard = WebPkiServerVerifier::builder_with_provider(Arc::new(store), Arc::clone(provider))
+    WebPkiServerVerifier::builder_with_provider(Arc::new(store), Arc::clone(provider))
         .with_crls(lists.transpose()?.unwrap_or_default())
         .enforce_revocation_expiration()
         .build()
+        .map(Some)
         .map_err(|error| {
             DatabaseError::Address(format!("sslcrl must be a revocation list of version 2: {error}"))
-        })?;
-    Ok(Some(Authorities { standard, from_file, checks_revocation: settings.revocations.is_some() }))
+        })
 }

@@ -1,5 +1,5 @@
-//! Encrypted connections to PostgreSQL. The certificates are made as its manual describes, and on loopback `psql`
-//! must agree with every result.
+//! Encrypted connections to PostgreSQL. On loopback, `psql` must agree with every result, except where rustls is
+//! stricter about the form of a certificate.
 
 use crate::support::Server;
 use crate::support::network::{OTHER_HOST, is_in_own_network};
@@ -10,6 +10,7 @@ use std::process::Command;
 use testing::skip::{has, needs};
 
 const NEW_KEY: &str = "-nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1";
+const LOCALHOST: &str = "subjectAltName=DNS:localhost";
 const ENCRYPTED: Option<bool> = Some(true);
 const PLAIN: Option<bool> = Some(false);
 const REJECTED: Option<bool> = None;
@@ -31,10 +32,11 @@ impl Certificates {
         Some(files)
     }
 
-    fn openssl(&self, line: &str) {
+    fn openssl(&self, line: &str) -> String {
         let done =
             Command::new("openssl").args(line.split_whitespace()).current_dir(&self.0).output().unwrap();
         assert!(done.status.success(), "{line}: {}", String::from_utf8_lossy(&done.stderr));
+        String::from_utf8(done.stdout).unwrap()
     }
 
     fn self_signed(&self, file: &str, name: &str) {
@@ -122,6 +124,16 @@ impl Site<'_> {
         }
     }
 
+    /// Checks that the connection is rejected for good, and returns the options of the `openssl` command that the
+    /// message recommends.
+    fn remedy(&self, query: &str) -> String {
+        let error = self.connect("localhost", query).unwrap_err();
+        assert!(!error.is_passing(), "{query}: waiting does not help");
+        let message = error.to_string();
+        let Some((_, command)) = message.split_once("`openssl ") else { panic!("{query}: {message}") };
+        command.split('`').next().unwrap().replace("HOST", "localhost")
+    }
+
     /// What holds for every certificate that names `localhost` and leads to `root.crt`.
     fn check_modes(&self) {
         self.check(&[
@@ -180,27 +192,55 @@ fn a_certificate_with_alternative_names_is_verified_as_sslmode_says() {
 }
 
 #[test]
-fn a_certificate_without_extensions_is_verified_as_sslmode_says() {
+fn a_certificate_of_version_1_is_rejected_with_a_remedy_that_works() {
     let Some(files) = Certificates::new() else { return };
     files.issue("server", "localhost", "root", "");
-    // With RSA, which most servers use.
-    files.openssl("req -new -nodes -newkey rsa:2048 -subj /CN=localhost -keyout server.key -out server.csr");
-    files.openssl("x509 -req -in server.csr -CA root.crt -CAkey root.key -out server.crt");
     let Some(site) = files.serve(TRUST) else { return };
-    site.check_modes();
+    let remedy = site.remedy("sslmode=verify-full&sslrootcert=~/root.crt");
+    // OpenSSL 3.2 and later make only version 3, which the weaker modes accept.
+    if files.openssl("x509 -in server.crt -noout -text").contains("Version: 1") {
+        for query in [
+            "sslmode=verify-ca&sslrootcert=~/root.crt",
+            "sslmode=require",
+            "sslmode=require&ssl_max_protocol_version=TLSv1.2",
+        ] {
+            assert_eq!(site.remedy(query), remedy);
+        }
+        assert_eq!(site.connect("localhost", "sslmode=prefer").ok(), PLAIN);
+    }
+    files.openssl(&format!("{remedy} -CA root.crt -CAkey root.key"));
+    files.serve(TRUST).unwrap().check_modes();
 }
 
 #[test]
-fn a_self_signed_certificate_is_its_own_authority() {
+fn a_common_name_does_not_name_the_host() {
+    let Some(files) = Certificates::new() else { return };
+    files.issue("server", "localhost", "root", "basicConstraints=CA:FALSE");
+    let Some(site) = files.serve(TRUST) else { return };
+    assert!(site.remedy("sslmode=verify-full&sslrootcert=~/root.crt").contains("subjectAltName"));
+    site.check(&[
+        ("localhost", "sslmode=require", ENCRYPTED),
+        ("localhost", "sslmode=verify-ca&sslrootcert=~/root.crt", ENCRYPTED),
+        ("localhost", "sslmode=verify-ca&sslrootcert=~/other.crt", REJECTED),
+    ]);
+}
+
+#[test]
+fn an_authority_as_the_server_is_rejected_with_a_remedy_that_works() {
     let Some(files) = Certificates::new() else { return };
     files.self_signed("server", "localhost");
     files.write("root.crt", &files.read("server.crt"));
     let Some(site) = files.serve(TRUST) else { return };
-    site.check_modes();
+    site.check(&[("localhost", "sslmode=require", ENCRYPTED)]);
+    let remedy = site.remedy("sslmode=verify-full&sslrootcert=~/root.crt");
+    assert_eq!(site.remedy("sslmode=verify-ca&sslrootcert=~/root.crt"), remedy);
+    files.openssl(&remedy);
+    files.write("root.crt", &files.read("server.crt"));
+    files.serve(TRUST).unwrap().check_modes();
 }
 
 #[test]
-fn only_an_authority_may_be_between_the_root_and_a_certificate_without_extensions() {
+fn only_an_authority_may_be_between_the_root_and_the_server() {
     for (extensions, expected) in [
         ("basicConstraints=critical,CA:TRUE", ENCRYPTED),
         ("basicConstraints=CA:FALSE", REJECTED),
@@ -208,7 +248,7 @@ fn only_an_authority_may_be_between_the_root_and_a_certificate_without_extension
     ] {
         let Some(files) = Certificates::new() else { return };
         files.issue("middle", "middle", "root", extensions);
-        files.issue("server", "db.example", "middle", "");
+        files.issue("server", "db.example", "middle", "subjectAltName=DNS:db.example");
         files.write("server.crt", &(files.read("server.crt") + &files.read("middle.crt")));
         let Some(site) = files.serve(TRUST) else { return };
         site.check(&[
@@ -219,13 +259,13 @@ fn only_an_authority_may_be_between_the_root_and_a_certificate_without_extension
 }
 
 #[test]
-fn an_expired_certificate_without_extensions_is_rejected() {
+fn an_expired_certificate_is_rejected_if_it_is_verified() {
     let Some(files) = Certificates::new() else { return };
-    files.issue("server", "localhost", "root", "");
+    files.issue("server", "localhost", "root", LOCALHOST);
     files.write("index", "");
     files.write("serial", "01\n");
     files.write("ca.cnf", "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=any\n[any]\ncommonName=supplied\n");
-    files.openssl("ca -batch -config ca.cnf -cert root.crt -keyfile root.key -startdate 200101000000Z -enddate 210101000000Z -in server.csr -out server.crt");
+    files.openssl("ca -batch -config ca.cnf -cert root.crt -keyfile root.key -startdate 200101000000Z -enddate 210101000000Z -extfile extensions -in server.csr -out server.crt");
     let Some(site) = files.serve(TRUST) else { return };
     site.check(&[
         ("localhost", "sslmode=require", ENCRYPTED),
@@ -236,7 +276,7 @@ fn an_expired_certificate_without_extensions_is_rejected() {
 #[test]
 fn a_client_logs_in_with_its_certificate() {
     let Some(files) = Certificates::new() else { return };
-    files.issue("server", "localhost", "root", "");
+    files.issue("server", "localhost", "root", LOCALHOST);
     files.issue("plain", "postgres", "root", "");
     files.issue("client", "postgres", "root", "extendedKeyUsage=clientAuth");
     let Some(site) = files.serve("hostssl all all all cert") else { return };
@@ -257,7 +297,7 @@ fn a_client_logs_in_with_its_certificate() {
 #[test]
 fn a_password_is_bound_to_the_channel() {
     let Some(files) = Certificates::new() else { return };
-    files.issue("server", "localhost", "root", "");
+    files.issue("server", "localhost", "root", LOCALHOST);
     let Some(site) = files.serve("host all all all scram-sha-256") else { return };
     let sql = "SET password_encryption = 'scram-sha-256'; ALTER ROLE postgres PASSWORD 'secret'";
     Connection::open(&site.server.address()).unwrap().batch(sql).unwrap();

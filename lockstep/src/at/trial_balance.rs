@@ -11,7 +11,9 @@ use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
 use node::Configuration;
 use serde_json::{Value, json};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::PathBuf;
+use tabwriter::{Alignment, TabWriter};
 use wire::{AccountId, Nanos, Outbound};
 
 /// The options of the command.
@@ -230,14 +232,32 @@ pub(super) fn write_table(
 ) -> io::Result<()> {
     lines.iter_mut().flatten().for_each(|cell| *cell = escape(cell));
     lines.insert(0, titles.iter().map(|&title| title.to_owned()).collect());
-    let width =
-        |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or_default();
-    let widths: Vec<_> = (0..titles.len()).map(width).collect();
-    for line in &lines {
-        let cells = line.iter().zip(&widths).enumerate().map(|(column, (cell, &width))| {
-            if column < texts { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
-        });
-        writeln!(out, "{}", cells.collect::<Vec<_>>().join("  "))?;
+    // A `TabWriter` has one alignment for all its columns.
+    let align = |columns: Range<usize>, alignment| {
+        let mut text = Vec::new();
+        let mut table = TabWriter::new(&mut text).minwidth(0).alignment(alignment);
+        for line in &lines {
+            writeln!(table, "{}\t", line[columns.clone()].join("\t"))?;
+        }
+        table.flush()?;
+        String::from_utf8(text).map_err(io::Error::other)
+    };
+    let (left, right) = (align(0..texts, Alignment::Left)?, align(texts..titles.len(), Alignment::Right)?);
+    left.lines().zip(right.lines()).try_for_each(|(left, right)| writeln!(out, "{left}{}", right.trim_end()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_aligned_to_the_left_and_amounts_to_the_right() {
+        let lines = [["USD", "a\tb", "", "-1.50"], ["EUR", "", "7", "12345.00"]];
+        let lines = lines.map(|line| line.map(str::to_owned).to_vec()).to_vec();
+        let mut out = Vec::new();
+        write_table(&mut out, &["asset", "group", "n", "net"], 2, lines).unwrap();
+        let expected =
+            ["asset  group     n       net", "USD    a\\u0009b        -1.50", "EUR              7  12345.00"];
+        assert_eq!(String::from_utf8(out).unwrap().lines().collect::<Vec<_>>(), expected);
     }
-    Ok(())
 }

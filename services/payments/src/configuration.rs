@@ -163,9 +163,8 @@ impl Configuration {
     pub(crate) fn read(path: &Path) -> anyhow::Result<(Self, Secrets)> {
         let text =
             std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        let text = text.trim_start_matches('\u{feff}');
-        let mut settings: Self = toml::from_str(text)
-            .map_err(|error| anyhow::anyhow!("{}: {}", path.display(), describe_toml_error(&error, text)))?;
+        let mut settings: Self = toml::from_str(&text)
+            .map_err(|error| anyhow::anyhow!("{}: {}", path.display(), describe_toml_error(&error, &text)))?;
         let folder = path.parent().unwrap_or(Path::new(""));
         settings.secrets = folder.join(&settings.secrets);
         if !crate::database::connection::is_postgres(&settings.database) {

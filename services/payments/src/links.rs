@@ -6,6 +6,7 @@ use crate::staff::access::is_equal;
 use crate::time::Time;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::hmac;
 use std::time::Duration;
 
@@ -14,6 +15,12 @@ pub const SECRET: &str = "secret";
 const SECRET_BYTES: usize = 18;
 /// How long after `pay_until` a buyer may still come back from the provider's page.
 const RETURN_TIME: Duration = Duration::from_secs(3600);
+
+/// Percent-encodes a segment of a URL's path, or a value in its query.
+pub(crate) fn encode(text: &str) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
 
 /// Builds and verifies the payment and return URLs that buyers are sent to.
 #[derive(Clone, Debug)]

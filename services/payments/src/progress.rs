@@ -2,6 +2,7 @@
 //! dead-lettering.
 
 use crate::time::Time;
+use backon::{BackoffBuilder, ExponentialBuilder};
 use std::time::Duration;
 
 /// The backoff schedule for failed requests, in seconds. After the last retry, the work is dead-lettered for
@@ -17,6 +18,13 @@ pub(crate) fn delay(id: &str, failures: u32) -> Option<Duration> {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
     Some(Duration::from_millis(seconds * 1000 + (hash >> 32) % (seconds * 250)))
+}
+
+/// The interval after `earlier` polls or attempts. It begins at `first`, and doubles up to `longest`.
+pub(crate) fn doubling(first: Duration, longest: Duration, earlier: u32) -> Duration {
+    let intervals = ExponentialBuilder::new().with_min_delay(first).with_max_delay(longest);
+    // After 32 doublings, every interval is the longest.
+    intervals.with_max_times(32).build().nth(earlier as usize).unwrap_or(longest)
 }
 
 /// The scheduling state of a pay-out, a dispute or a debt collection.

@@ -6,6 +6,7 @@
 pub(crate) mod postings;
 
 use crate::availability::Availability;
+use crate::links::encode;
 use crate::money::{Amount, Currency};
 use crate::provider::Response;
 use crate::time::Time;
@@ -277,25 +278,18 @@ impl HttpWallet {
     /// # Errors
     /// The wallet gave no usable response.
     pub async fn account(&self, name: &str) -> Result<Option<Value>, NoAnswer> {
-        self.look_up(&format!("/v1/wallet/accounts/{}", encoded(name))).await
+        self.look_up(&format!("/v1/wallet/accounts/{}", encode(name))).await
     }
 
     /// Sends a transfer or hold with this client's metadata. `legs` is what it asks to move, if that is fixed.
-    async fn execute(&self, path: &str, body: Value, legs: Option<&[(String, Amount)]>) -> WalletAnswer {
-        let mut labelled = body.clone();
+    async fn execute(&self, path: &str, mut body: Value, legs: Option<&[(String, Amount)]>) -> WalletAnswer {
         if let Some(metadata) = &self.metadata {
-            (labelled["metadata"], labelled["code"]) = (metadata.clone(), CODE.into());
+            (body["metadata"], body["code"]) = (metadata.clone(), CODE.into());
         }
         if let Some(at) = self.value_date {
-            labelled["value_date"] = at.0.into();
+            body["value_date"] = at.0.into();
         }
-        let reason = match self.post(path, labelled).await {
-            WalletAnswer::Refused(reason) if reason.contains("need rules 6") => {
-                match self.post(path, body.clone()).await {
-                    WalletAnswer::Refused(reason) => reason,
-                    answer => return answer,
-                }
-            }
+        let reason = match self.post(path, body.clone()).await {
             WalletAnswer::Refused(reason) => reason,
             answer => return answer,
         };
@@ -336,11 +330,6 @@ impl HttpWallet {
 }
 
 /// Percent-encodes a name for use in a URL path.
-fn encoded(name: &str) -> String {
-    // Form encoding writes a space as `+`, but a path needs `%20`.
-    form_urlencoded::byte_serialize(name.as_bytes()).collect::<String>().replace('+', "%20")
-}
-
 fn transfer_body(transfer: &Transfer) -> Value {
     json!({
         "from_account": transfer.from,

@@ -1,14 +1,9 @@
 //! Ports for a server that a test starts later, or in another process.
 //!
 //! A test that binds port 0, closes the socket and passes the number on has a race: the kernel may assign that port to another test in
-//! between. These ports come from the blocks of the launcher, which no other test or cluster uses while this process runs.
+//! between. These ports come from blocks that no other test or cluster uses while this process runs.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
-
-// Included as a file, because the launcher depends on most of the crates whose tests need ports.
-#[path = "../../../shared/launcher/src/ports.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the launcher uses the rest")]
-mod blocks;
 
 /// A port that is free for UDP and TCP.
 ///
@@ -16,7 +11,7 @@ mod blocks;
 /// Other processes hold all blocks.
 #[must_use]
 pub fn free_port() -> u16 {
-    blocks::Ports::default().both().expect("a test needs a port")
+    ports::Ports::default().both().expect("a test needs a port")
 }
 
 /// A loopback address with a [`free_port`].

@@ -97,9 +97,7 @@ impl SessionArgs {
         let mut config =
             Config::new(self.session.as_ref().context("name the session to log on with: --session COMPID")?);
         if let Some(file) = &self.password_file {
-            config.password.extend(
-                secrets::read(file)?.trim_start_matches('\u{feff}').trim_end_matches(['\n', '\r']).bytes(),
-            );
+            config.password.extend(secrets::read(file)?.trim_end_matches(['\n', '\r']).bytes());
         }
         // Disable cancel on disconnect, so that orders stay in the book after this command exits.
         (config.timeout, config.cancel_on_disconnect) =

@@ -7,6 +7,7 @@
 
 use super::{App, lists, set_up};
 use crate::database::{Connection, DatabaseError, readings};
+use crate::progress::doubling;
 use crate::provider::Listing;
 use crate::time::Time;
 use futures_util::future::{join_all, select_all};
@@ -227,13 +228,13 @@ async fn attempt(app: &App, round: u64, listing: Listing) -> Option<Time> {
 /// succeeds, then periodically advances the list's stored watermark and, except for checkout sessions,
 /// rereads the list. Returns only on detecting a database restore.
 async fn follow(app: &App, round: u64, listing: Listing, mut first: Option<Time>) {
-    let mut pause = FIRST_PAUSE;
+    let mut retries = 0;
     let mut noted = loop {
         if let Some(until) = first {
             break until;
         }
-        tokio::time::sleep(pause).await;
-        pause = (2 * pause).min(LONGEST_PAUSE);
+        tokio::time::sleep(doubling(FIRST_PAUSE, LONGEST_PAUSE, retries)).await;
+        retries += 1;
         first = attempt(app, round, listing).await;
     };
     // The first periodic reread looks back two intervals, because the previous process may have exited just

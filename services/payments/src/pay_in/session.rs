@@ -5,6 +5,7 @@
 
 use super::{Action, Checkout, FailureCode, LONGEST_POLL, OrderStatus, SessionReport};
 use crate::money::{Amount, Currency};
+use crate::progress::doubling;
 use crate::time::Time;
 use std::time::Duration;
 
@@ -96,7 +97,7 @@ impl Session {
         match self.state {
             SessionState::Requested | SessionState::Refused => None,
             SessionState::Open | SessionState::Processing => {
-                Some(FIRST_POLL.saturating_mul(1 << self.polls.min(10)).min(LONGEST_POLL))
+                Some(doubling(FIRST_POLL, LONGEST_POLL, self.polls))
             }
             SessionState::Expired => {
                 let hours = LATE_POLLS.get(usize::try_from(self.polls).ok()?)?;

@@ -5,6 +5,7 @@
 
 use super::PayOut;
 use crate::money::Amount;
+use crate::progress::doubling;
 use crate::time::Time;
 use std::time::Duration;
 
@@ -59,8 +60,7 @@ impl PayOut {
         let balances = funds.iter().map(describe).collect::<Vec<_>>().join(", ");
         if funds.iter().any(|funds| funds.available + funds.pending >= self.amount) {
             self.progress.go_on(now);
-            self.next_poll =
-                Some(now.after(FIRST_PAUSE.saturating_mul(1 << self.polls.min(10)).min(LONGEST_PAUSE)));
+            self.next_poll = Some(now.after(doubling(FIRST_PAUSE, LONGEST_PAUSE, self.polls)));
             self.polls += 1;
             self.reason = Some(format!("it waits until the money is available at the provider: {balances}"));
         } else {

@@ -32,7 +32,7 @@ pub use reversal::{Reversal, ReversalError, ReversalReport, ReversalState};
 use crate::books::Waiting;
 use crate::ids::uuid_of;
 use crate::money::{Amount, Currency};
-use crate::progress::Progress;
+use crate::progress::{Progress, doubling};
 use crate::sending::{Sending, Step};
 use crate::time::Time;
 use crate::wallet::HoldState;
@@ -267,9 +267,7 @@ impl PayOut {
 
     fn poll_interval(&self) -> Option<Duration> {
         match self.provider {
-            ProviderState::Pending => {
-                Some(FIRST_POLL.saturating_mul(1 << self.polls.min(10)).min(LONGEST_POLL))
-            }
+            ProviderState::Pending => Some(doubling(FIRST_POLL, LONGEST_POLL, self.polls)),
             ProviderState::Paid => {
                 let days = LATE_POLLS.get(usize::try_from(self.polls).ok()?)?;
                 Some(Duration::from_secs(days * 24 * 3600))

@@ -3,7 +3,6 @@
 use super::WebhookError;
 use crate::time::Time;
 use ring::hmac;
-use std::fmt::Write as _;
 
 /// The maximum difference, in seconds, between a signature's timestamp and our clock.
 const TOLERANCE: i64 = 300;
@@ -17,17 +16,7 @@ fn signed_text(seconds: i64, body: &[u8]) -> Vec<u8> {
 pub fn sign(secret: &str, body: &[u8], now: Time) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let tag = hmac::sign(&key, &signed_text(now.seconds(), body));
-    let mut header = format!("t={},v1=", now.seconds());
-    for byte in tag.as_ref() {
-        let _ = write!(header, "{byte:02x}");
-    }
-    header
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits =
-        text.as_bytes().chunks(2).map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok());
-    if text.len().is_multiple_of(2) { digits.collect() } else { None }
+    format!("t={},v1={}", now.seconds(), hex::encode(tag))
 }
 
 /// Verifies a signature header. Any of `secrets` is accepted, which allows secrets to be rotated.
@@ -41,7 +30,8 @@ pub fn verify(secrets: &[String], header: &str, body: &[u8], now: Time) -> Resul
     let text = signed_text(seconds, body);
     let is_signed = secrets.iter().any(|secret| {
         let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
-        let mut tags = fields().filter(|(name, _)| *name == "v1").filter_map(|(_, value)| from_hex(value));
+        let mut tags =
+            fields().filter(|(name, _)| *name == "v1").filter_map(|(_, value)| hex::decode(value).ok());
         tags.any(|tag| hmac::verify(&key, &text, &tag).is_ok())
     });
     if !is_signed {

@@ -11,7 +11,6 @@ use argon2::{ARGON2ID_IDENT, Argon2, Params};
 use ring::hmac;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 /// How long a member of staff stays logged in: a working day.
@@ -78,11 +77,7 @@ impl Member {
 
     fn sign(&self, purpose: &str, until: i64) -> String {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.hash.as_str().as_bytes());
-        let tag = hmac::sign(&key, format!("{purpose}\n{}\n{until}", self.name).as_bytes());
-        tag.as_ref().iter().fold(String::new(), |mut text, byte| {
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
+        hex::encode(hmac::sign(&key, format!("{purpose}\n{}\n{until}", self.name).as_bytes()))
     }
 
     /// Creates the signed cookie value for a session that starts at `now`.

@@ -35,6 +35,7 @@ mod words;
 use crate::database::{Connection, DatabaseError};
 use crate::executor::App;
 use crate::exports::Part;
+use crate::links::encode;
 use crate::logins::LiveLogins;
 use crate::spreadsheet::BYTE_ORDER_MARK;
 use access::{LoginThrottle, Member, Role, SESSION, is_equal};
@@ -72,11 +73,6 @@ fn form_of(text: &[u8]) -> Form {
 /// A field of a form or query; empty if it is missing.
 fn field<'a>(form: &'a Form, name: &str) -> &'a str {
     form.get(name).map_or("", String::as_str)
-}
-
-/// Percent-encodes a string for use in a URL.
-fn encode(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
 }
 
 /// The state shared by the staff pages' handlers.

@@ -2,7 +2,6 @@
 //! whichever process sends it, and even after the database was restored from a backup.
 
 use ring::digest::{Context, SHA256};
-use std::fmt::Write as _;
 
 /// Derives a UUID (RFC 9562, version 8) from the SHA-256 hash of `parts`.
 #[must_use]
@@ -16,14 +15,7 @@ pub fn uuid_of(parts: &[&str]) -> String {
     let mut bytes: [u8; 16] = context.finish().as_ref()[..16].try_into().expect("SHA-256 has 32 bytes");
     bytes[6] = (bytes[6] & 0x0f) | 0x80;
     bytes[8] = (bytes[8] & 0x3f) | 0x80;
-    let mut text = String::with_capacity(36);
-    for (index, byte) in bytes.iter().enumerate() {
-        if matches!(index, 4 | 6 | 8 | 10) {
-            text.push('-');
-        }
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&bytes[group])).join("-")
 }
 
 #[cfg(test)]
@@ -33,8 +25,8 @@ mod tests {
     #[test]
     fn an_id_is_a_uuid_that_depends_on_every_part() {
         let id = uuid_of(&["credit", "order-1"]);
-        assert_eq!(id, uuid_of(&["credit", "order-1"]));
-        assert_eq!((id.len(), &id[14..15]), (36, "8"));
+        // Wallets and providers have stored these ids, so the derivation must never change.
+        assert_eq!(id, "6d39e3c8-bc0e-8bb0-b5df-9ff49824c94d");
         assert_ne!(id, uuid_of(&["credit", "order-2"]));
         assert_ne!(uuid_of(&["ab", "c"]), uuid_of(&["a", "bc"]));
     }

@@ -312,10 +312,7 @@ impl Statement {
             );
             hash.update(text.as_bytes());
         }
-        hash.finish().as_ref().iter().fold(String::new(), |mut hex, byte| {
-            let _ = write!(hex, "{byte:02x}");
-            hex
-        })
+        hex::encode(hash.finish())
     }
 
     /// Whether the opening balance plus the lines equals the closing balance. `None` if either balance is

@@ -304,8 +304,7 @@ impl Embedded {
             &hmac::Key::new(hmac::HMAC_SHA256, HOOK_SECRET.as_bytes()),
             format!("{seconds}.{body}").as_bytes(),
         );
-        let signature =
-            tag.as_ref().iter().fold(format!("t={seconds},v1="), |text, byte| format!("{text}{byte:02x}"));
+        let signature = format!("t={seconds},v1={}", hex::encode(tag));
         let url = format!("http://{}/v1/webhooks/sandbox", self.service);
         self.http.send("POST", &url, &[("stripe-signature", &signature)], body).await.unwrap().status
     }

@@ -1,9 +1,10 @@
 //! A client for the binary protocol (`docs/reference/binary-protocol.md`). It batches ledger operations,
-//! fails over between gateways, and gives every request exactly one final result.
+//! fails over between gateways, and gives every request exactly one final result. Users get it as
+//! `lockstep-client`, which lists the public names.
 //!
 //! ```no_run
 //! use client::{Client, Config, Gateways, Operation, Outcome};
-//! use client::wire::Money;
+//! use wire::Money;
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let gateways = Gateways::new(["127.0.0.1:9878", "127.0.0.1:9879"]);
@@ -46,6 +47,7 @@ pub use answer::{Answer, Error, OperationResult, Report, Request};
 pub use driver::Client;
 pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
+pub use sbe;
 pub use sbe::accounts::{AccountReport, AccountRequest};
 pub use sbe::attributes::{AttributeValue, AttributedOrder, AttributedReplace};
 pub use sbe::contracts::{
@@ -63,4 +65,3 @@ pub use sbe::session::{ReferenceData, RejectCode};
 pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 pub use session::{Config, Output, Session};
 pub use wire::attributes;
-pub use {sbe, wire};

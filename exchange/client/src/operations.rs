@@ -64,8 +64,10 @@ impl Operations {
     }
 
     /// Collects operations that stay in order even under overload. Once the exchange rejects one as
-    /// retryable, it rejects all later ones too, so that the caller can resend them in order. Requires rules
-    /// version 7.
+    /// retryable, it rejects all later ones too, so that the caller can resend them in order.
+    ///
+    /// Web nodes use this method. It takes operations in the log's encoding, which is not public.
+    #[doc(hidden)]
     pub fn in_order<'a>(operations: impl IntoIterator<Item = batch::Operation<'a>>) -> Self {
         let first_begins = |(at, operation)| batch::Operation { begins_request: at == 0, ..operation };
         Self::encoded(operations.into_iter().enumerate().map(first_begins), batch::Operation::write_in_order)
@@ -132,6 +134,7 @@ impl FromIterator<Operation> for Operations {
     }
 }
 
+#[doc(hidden)]
 impl<'a> FromIterator<batch::Operation<'a>> for Operations {
     fn from_iter<I: IntoIterator<Item = batch::Operation<'a>>>(operations: I) -> Self {
         Self::encoded(operations.into_iter(), batch::Operation::write)

@@ -316,6 +316,7 @@ impl OrderTerms {
 
     /// Converts these terms to the log's representation. `self_trade` is the default self-trade prevention,
     /// used if the order specifies none.
+    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub fn to_terms(self, self_trade: SelfTrade) -> Terms {
@@ -333,6 +334,7 @@ impl OrderTerms {
     }
 }
 
+#[doc(hidden)]
 impl From<Terms> for OrderTerms {
     #[inline]
     fn from(terms: Terms) -> Self {

@@ -20,7 +20,59 @@
 
 #![forbid(unsafe_code)]
 
-pub use client::wire::terms::Side;
-pub use client::wire::{Money, Price, Qty};
-#[doc(inline)]
-pub use client::*;
+// The client.
+pub use client::{
+    Answer, Client, Config, Connector, Error, Gateways, OperationResult, Operations, Output, Report, Request,
+    Session, Stream,
+};
+
+// The messages, and their parts.
+pub use sbe::accounts::{AccountReport, AccountRequest, Balance, Position};
+pub use sbe::attributes::{AttributeValue, AttributedOrder, AttributedReplace};
+pub use sbe::contracts::{
+    ContractTerms, Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest,
+    ReduceOnlyNotice, Settlement, ValuedPosition,
+};
+pub use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails, Party, ShortSale};
+pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
+pub use sbe::markets::{Market, Markets, MarketsRequest, PhaseChange, Tick};
+pub use sbe::orders::{
+    CancelOrder, DatedRequest, ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel,
+    MassCancelReport, NewOrder, OpenOrdersRequest, OrderStatusRequest, OrderTerms, ReplaceOrder, RequestKind,
+    RequestRejected,
+};
+pub use sbe::quotes::{
+    MassQuote, ProtectedInstrument, ProtectionNotice, Quote, QuoteProtection, QuoteReport, RejectedQuote,
+};
+pub use sbe::session::{Currency, Instrument, ReferenceData, ReferenceDataRequest, RejectCode};
+pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
+pub use sbe::{Bytes, Text};
+
+// The types of the messages' fields.
+pub use wire::auction::{CallReason, Corridor};
+pub use wire::batch::RefusalDetail;
+pub use wire::contracts::ContractState;
+pub use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+pub use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
+pub use wire::terms::{
+    CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce, Trading,
+};
+pub use wire::{
+    AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
+    SessionId, TradeId,
+};
+
+// Other projects' types in `Gateways::with_tls` and `Config`.
+pub use tokio_rustls::TlsConnector;
+pub use tokio_rustls::rustls::pki_types::ServerName;
+pub use zeroize::Zeroizing;
+
+pub mod attributes {
+    //! The optional attributes of an order, for [`AttributeValue::new`](crate::AttributeValue::new).
+
+    pub use wire::Rules;
+    pub use wire::attributes::{
+        ALL, Attribute, OnReplace, REDUCE_ONLY, STOP_LOSS_LIMIT, STOP_LOSS_PRICE, STOP_LOSS_TRIGGERED,
+        TRAILING_BASIS_POINTS, TRAILING_TICKS, ValueType,
+    };
+}

@@ -5,9 +5,9 @@
 use client::sbe::ledger::{LedgerBatch, LedgerResults};
 use client::sbe::session::{Heartbeat, LogonAccepted, Reject, Synchronized};
 use client::sbe::{self, ClientMessage, Message};
-use client::wire::terms::Side;
-use client::wire::{AccountId, CurrencyId, InstrumentId, Money, Nanos, Outbound, Price, Qty, Seq};
 use client::*;
+use wire::terms::Side;
+use wire::{AccountId, CurrencyId, InstrumentId, Money, Nanos, Outbound, Price, Qty, Seq};
 
 const SECOND: u64 = Nanos::SECOND.0;
 

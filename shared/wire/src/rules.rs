@@ -22,6 +22,17 @@ macro_rules! behaviours {
 }
 
 impl Rules {
+    /// The oldest rules version under which clients are served: that of the previous release.
+    pub const FLOOR: Self = Self(10);
+
+    /// Whether clients are served under these rules. Below the [floor](Self::FLOOR), a cluster only replays its log and
+    /// takes operators' commands.
+    #[inline]
+    #[must_use]
+    pub const fn serves_clients(self) -> bool {
+        self.0 >= Self::FLOOR.0
+    }
+
     /// The version that introduced [`Rules::allows_long_ids`], for use in user-facing messages.
     pub const LONG_IDS_SINCE: Self = Self(3);
     /// The version that introduced [`Rules::quantities_have_decimals`], for use in user-facing messages.

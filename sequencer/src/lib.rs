@@ -23,7 +23,7 @@
 //!   across epochs.
 //! - Timestamps never decrease, except at an operator's `ResetTime`.
 //! - While the cluster is [closed](cluster::closure), timestamps do not increase, and no command is sequenced from a
-//!   gateway incarnation that began before the closure.
+//!   gateway incarnation that began before the closure. Timestamps also stand still under rules below the floor.
 //! - A sequencer starts and continues an epoch only while its clock is confirmed by a majority of the
 //!   loggers' hosts and no majority contradicts it.
 //! - A protocol violation closes only the offending gateway incarnation.

@@ -504,7 +504,10 @@ impl<T: Transport> SequencerNode<T> {
                 Some(_) => cluster::schema::service_activation(schema.newest_rules()),
                 None => RulesVersion { rules: schema.newest_rules(), reserved: [0; 4] },
             };
-            self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &rules, out))?;
+            self.stamp_own(|sequencer, out| {
+                sequencer.stamp_command(now, &rules, out);
+                sequencer.handle_activation(&rules);
+            })?;
         }
         Ok(())
     }

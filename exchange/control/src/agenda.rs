@@ -3,12 +3,14 @@
 //!
 //! A new leader works out what is outstanding from the log alone, so a failover does not repeat these
 //! commands. Where the configuration contradicts a definition in the log, the log wins.
+//!
+//! Under rules below the floor, the agenda issues nothing. Definitions wait here, and calendar steps wait because the
+//! leader [stops the log's time](cluster::closure).
 
 use crate::calendar_steps::CalendarSteps;
 use crate::defined::{Defined, encode};
 use app::{Agenda, Logged, OwnCommand, Takeover};
 use calendar::{CalendarStep, ScheduledStep, TradingCalendar};
-use node::configuration::Entry;
 use node::{Configuration, FoundingCommand};
 use std::collections::VecDeque;
 use wire::ParticipantId;
@@ -16,13 +18,7 @@ use wire::attachment::KeepPhases;
 use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
 use wire::customers::CustomerTerms;
 use wire::extra::{SetCustomerTerms, SetMaxOrderAge};
-use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
-
-/// The first rules version that records session CompIDs in the log.
-const NAMING: Rules = CommandKind::NameSession.since();
-
-/// The first rules version that supports fractional quantities.
-const FRACTIONS: Rules = Rules::QUANTITY_DECIMALS_SINCE;
+use wire::{InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
 /// The maximum number of individual warnings for each kind of mismatch between the configuration and the log.
 const MOST_NAMED: usize = 20;
@@ -60,19 +56,16 @@ impl Agenda for ExchangeAgenda {
         self.max_order_age = present.max_order_age;
         self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), log.since, time);
         self.additions.clear();
-        self.names.clear();
-        self.compare(&present, log.founded < usize::MAX);
-
-        let limits = self.configuration.founding_limits();
-        let limits = if self.rules >= CommandKind::RaiseLimit.since() { &limits[..] } else { &[] };
-        if log.founded == usize::MAX {
+        // Below the floor, whatever the log lacks of its initial configuration is added after the activation.
+        let is_new = log.founded < usize::MAX && self.rules.serves_clients();
+        self.compare(&present, is_new);
+        if !is_new {
             return Vec::new();
         }
+        let limits = self.configuration.founding_limits();
         let entries =
             self.configuration.founding().into_iter().map(|founding| self.definition(time, founding));
-        let self_trade =
-            self.configuration.extensions.customer_self_trade.filter(|_| self.rules.isolates_customers());
-        let customers = self_trade.map(|self_trade| {
+        let customers = self.configuration.extensions.customer_self_trade.map(|self_trade| {
             let terms = CustomerTerms { self_trade, ..CustomerTerms::UNSET };
             OwnCommand::of_extra(&SetCustomerTerms {
                 participant: ParticipantId(0),
@@ -114,6 +107,9 @@ impl Agenda for ExchangeAgenda {
     }
 
     fn poll_commands(&mut self, time: Nanos, uncommitted: usize, limit: usize) -> Option<Vec<OwnCommand>> {
+        if !self.rules.serves_clients() {
+            return None;
+        }
         if self.additions.front().is_some_and(|commands| uncommitted + commands.len() <= limit) {
             let commands = self.additions.pop_front()?;
             return Some(commands.into_iter().map(|founding| self.definition(time, founding)).collect());
@@ -122,7 +118,7 @@ impl Agenda for ExchangeAgenda {
         // Wait for the additions, so that a configuration entry's remaining commands directly follow its
         // first ones.
         let has_turn = self.additions.is_empty() && uncommitted < limit;
-        if has_turn && self.rules.rejects_old_orders() && self.max_order_age != Some(max_order_age) {
+        if has_turn && self.max_order_age != Some(max_order_age) {
             self.max_order_age = Some(max_order_age);
             return Some(vec![OwnCommand::of_extra(&SetMaxOrderAge { limit: max_order_age })]);
         }
@@ -136,9 +132,6 @@ impl Agenda for ExchangeAgenda {
 
     fn handle_rules(&mut self, rules: Rules) {
         self.rules = rules;
-        if rules >= NAMING {
-            self.names = self.configuration.compare(&self.committed.definitions).names.into();
-        }
     }
 
     fn handle_time_reset(&mut self, time: Nanos) {
@@ -165,37 +158,21 @@ impl ExchangeAgenda {
     fn end_day(&self, act: OperatorAction) -> OwnCommand {
         let mut command = OwnCommand::of(&EndDay { act });
         if self.configuration.calendar.as_ref().is_some_and(TradingCalendar::never_closes) {
-            if self.rules.ends_days_while_open() {
-                command.attachments.add(&KeepPhases(1));
-            } else {
-                tracing::warn!(
-                    "the day cannot end while instruments are open before rules version 9 is active: lockstep rules 9"
-                );
-            }
+            command.attachments.add(&KeepPhases(1));
         }
         command
     }
 
-    /// Builds the command for a configuration entry, adapted to the trading phase at `time` and the active
-    /// rules.
+    /// Builds the command for a configuration entry, adapted to the trading phase at `time`.
     fn definition(&self, time: Nanos, mut founding: FoundingCommand) -> OwnCommand {
-        let mut attachments = self.configuration.founding_attachments(&founding);
-        if let FoundingCommand::Instrument(body) = &mut founding {
-            // With trading hours, a new instrument starts in the currently scheduled phase.
-            if let Some(calendar) = &self.configuration.calendar
-                && !calendar.never_closes()
-                && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
-            {
-                body.terms.phase = calendar.phase(time);
-            }
-            if !attachments.get().is_empty() && !self.rules.has_attachments() {
-                let (symbol, since) = (body.terms.symbol, Rules::ATTACHMENTS_SINCE);
-                tracing::warn!(
-                    "{symbol} is defined without its corridors and extensions, which need rules version {since}. To set them: \
-                     lockstep rules {since}; lockstep bands {symbol}"
-                );
-                attachments.clear();
-            }
+        let attachments = self.configuration.founding_attachments(&founding);
+        // With trading hours, a new instrument starts in the currently scheduled phase.
+        if let FoundingCommand::Instrument(body) = &mut founding
+            && let Some(calendar) = &self.configuration.calendar
+            && !calendar.never_closes()
+            && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
+        {
+            body.terms.phase = calendar.phase(time);
         }
         OwnCommand { attachments, ..encode(&founding) }
     }
@@ -206,9 +183,7 @@ impl ExchangeAgenda {
     fn compare(&mut self, present: &Defined, is_new: bool) {
         let configuration = &self.configuration;
         let found = configuration.compare(&present.definitions);
-        if self.rules >= NAMING {
-            self.names = found.names.into();
-        }
+        self.names = found.names.into();
         if is_new {
             return;
         }
@@ -227,36 +202,6 @@ impl ExchangeAgenda {
         let may_define = configuration.operators.entries.is_empty();
         for (nth, addition) in found.additions.iter().enumerate() {
             let (name, define) = (&addition.name, &addition.define);
-            let is_fractional = |command: &FoundingCommand| match command {
-                FoundingCommand::Instrument(body) => {
-                    body.terms.quantity_decimals() > 0 && FRACTIONS > self.rules
-                }
-                _ => false,
-            };
-            if addition.commands.iter().any(is_fractional) {
-                tracing::warn!(
-                    "new in the configuration: {name} has quantity_decimals, which need rules version {FRACTIONS}. It is not defined, and \
-                     neither are the new entries after it. Activate the rules, then add it: lockstep rules {FRACTIONS}; lockstep define {define}"
-                );
-                break;
-            }
-            let is_fine = |command: &FoundingCommand| matches!(command, FoundingCommand::Currency(body) if body.decimals > 12);
-            if !self.rules.allows_fine_currencies() && addition.commands.iter().any(is_fine) {
-                tracing::warn!(
-                    "new in the configuration: {name} has more than 12 decimals, which need rules version 6. It is not defined, and \
-                     neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep define {define}"
-                );
-                break;
-            }
-            let has_market = matches!(addition.entry, Entry::Instrument(id) if configuration.extensions.markets.contains_key(&id));
-            if has_market && !self.rules.has_assets() {
-                tracing::warn!(
-                    "new in the configuration: {name} has a base asset, ticks, a rebate or fee_tiers, which need rules version 6. It is \
-                     not defined, and neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep \
-                     define {define}"
-                );
-                break;
-            }
             if may_define {
                 tracing::info!("new in the configuration: {name} is defined in the log");
                 self.additions.push_back(addition.commands.clone());
@@ -291,25 +236,38 @@ mod tests {
     use super::*;
 
     /// Lets the agenda take over a log, and returns the commands that it issues to set the age of orders.
-    fn limits_set(agenda: &mut ExchangeAgenda, rules: Rules) -> Vec<OwnCommand> {
-        agenda.begin(Nanos(1), Takeover { adopted: &[], rules, founded: 0, since: Nanos(1) });
+    fn limits_set(agenda: &mut ExchangeAgenda) -> Vec<OwnCommand> {
+        agenda.begin(Nanos(1), Takeover { adopted: &[], rules: Rules::FLOOR, founded: 0, since: Nanos(1) });
         let commands = std::iter::from_fn(|| agenda.poll_commands(Nanos(1), 0, 100)).flatten();
         commands.filter(|command| command.kind == wire::ExtraCommandKind::SetMaxOrderAge as u8).collect()
     }
 
-    #[test]
-    fn under_rules_10_a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
+    fn agenda() -> ExchangeAgenda {
         let path =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml");
-        let configuration = Configuration::load(&path).expect("the default cluster");
-        let mut agenda = ExchangeAgenda::new(&configuration);
-        assert_eq!(limits_set(&mut agenda, Rules(9)), []);
-        let own = OwnCommand::of_extra(&SetMaxOrderAge { limit: configuration.extensions.max_order_age });
+        ExchangeAgenda::new(&Configuration::load(&path).expect("the default cluster"))
+    }
+
+    #[test]
+    fn below_the_floor_the_agenda_waits_for_the_activation() {
+        let mut agenda = agenda();
+        let log = Takeover { adopted: &[], rules: Rules(9), founded: 0, since: Nanos(1) };
+        assert_eq!(agenda.begin(Nanos(1), log), []);
+        assert_eq!(agenda.poll_commands(Nanos(1), 0, 100), None);
+        agenda.handle_rules(Rules::FLOOR);
+        assert!(agenda.poll_commands(Nanos(1), 0, 100).is_some());
+    }
+
+    #[test]
+    fn a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
+        let mut agenda = agenda();
+        let own =
+            OwnCommand::of_extra(&SetMaxOrderAge { limit: agenda.configuration.extensions.max_order_age });
         let other = OwnCommand::of_extra(&SetMaxOrderAge { limit: Nanos(7) });
         for OwnCommand { kind, body, .. } in [other, own.clone()] {
-            assert_eq!(limits_set(&mut agenda, Rules(10)), std::slice::from_ref(&own));
+            assert_eq!(limits_set(&mut agenda), std::slice::from_ref(&own));
             agenda.handle_committed(&Logged::Administration { kind, body: body.into(), is_own: true });
         }
-        assert_eq!(limits_set(&mut agenda, Rules(10)), []);
+        assert_eq!(limits_set(&mut agenda), []);
     }
 }

@@ -109,12 +109,6 @@ impl MemoryOutbox {
         self.max_messages
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `capacity`")]
-    pub fn most(&self) -> usize {
-        self.capacity()
-    }
-
     /// The number of messages kept.
     pub fn len(&self) -> usize {
         self.entries.len()

@@ -126,7 +126,6 @@ impl<O: Outbox> Session<O> {
                 confirm_below: 0,
                 gap: Gap::default(),
                 outbox,
-                takeover_next_in: 0,
                 first_own_seq: 1,
                 recall_range: None,
                 awaits_recall: false,
@@ -192,22 +191,10 @@ impl<O: Outbox> Session<O> {
     /// As [`Session::resume`].
     pub fn take_over(&mut self, next_in: u64, next_out: u64) {
         self.resume(next_in, next_out);
-        self.core.takeover_next_in = next_in;
         self.core.outbox.clear();
         self.core.read_below = 0;
         self.core.confirm_below = 0;
         self.core.first_own_seq = next_out;
-    }
-
-    /// After this process has taken the session over from another, sends a ResendRequest for the last `count`
-    /// messages that the other process received. They arrive as application messages with PossDupFlag(43)=Y,
-    /// before newer ones.
-    ///
-    /// This works once per takeover, and only while logged on. Some peers do not expect a ResendRequest when
-    /// there is no gap.
-    pub fn request_resend(&mut self, now: Nanos, count: u64) {
-        self.set_now(now);
-        self.core.request_resend(count);
     }
 
     /// Sets whether subsequent messages carry PossResend(97)=Y, which warns the peer that their content may
@@ -682,33 +669,6 @@ impl<O: Outbox> Session<O> {
             MessageOutcome::PeerRejected => Output::PeerRejected(message),
             MessageOutcome::LoggedOut => Output::LoggedOut { text: message.get(tags::TEXT) },
         })
-    }
-}
-
-/// Deprecated aliases, kept for compatibility.
-impl<O: Outbox> Session<O> {
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `request_resend`")]
-    pub fn ask_again(&mut self, now: Nanos, count: u64) {
-        self.request_resend(now, count);
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `send_test_request`")]
-    pub fn test_peer(&mut self, now: Nanos) {
-        self.send_test_request(now);
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `resend_backlog`")]
-    pub fn waiting(&self) -> usize {
-        self.resend_backlog()
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `buffered_bytes`")]
-    pub fn held(&self) -> usize {
-        self.buffered_bytes()
     }
 }
 

@@ -104,6 +104,7 @@ impl ExchangeFrontend {
 
 impl Frontend for ExchangeFrontend {
     const TIMED_KINDS: RangeInclusive<u8> = CommandKind::NewOrder as u8..=CommandKind::ReplaceOrder as u8;
+    const BELOW_FLOOR: &'static str = cluster::closure::EXCHANGE_BELOW_FLOOR;
 
     #[inline]
     fn commands(&self) -> &CommandSender {

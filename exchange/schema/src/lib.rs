@@ -14,7 +14,7 @@ use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement, Schema};
 use std::fmt;
 use wire::batch::Operations;
 use wire::quotes::QuoteEntry;
-use wire::{AnyCommand, AttachmentKind, Command, Event, ExtraCommand, Frame, FrameError, Rules};
+use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, FrameError, Rules};
 
 /// The newest rules version that this build supports.
 pub const KNOWN_RULES: Rules = Rules(10);
@@ -48,13 +48,8 @@ impl Schema for ExchangeSchema {
     }
 
     fn required_rules(&self, encoded: &AdminCommand) -> Option<Rules> {
-        let since = rules_of(encoded).ok()?;
-        match encoded.any_command().ok().filter(AnyCommand::from_operator)? {
-            AnyCommand::Base(Command::DefineInstrument(body)) if body.terms.quantity_decimals() > 0 => {
-                Some(since.max(Rules::QUANTITY_DECIMALS_SINCE))
-            }
-            command => Some(since.max(command.since())),
-        }
+        encoded.any_command().ok().filter(AnyCommand::from_operator)?;
+        rules_of(encoded).ok()
     }
 
     fn requirement(&self, command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
@@ -74,29 +69,20 @@ impl Schema for ExchangeSchema {
     }
 }
 
-/// The lowest rules version under which engines execute this command in full, including its attachments.
+/// The rules version that must be active before this command is sequenced. Older rules would silently ignore some
+/// attachments and some fields of definitions, so such commands wait for the floor.
 ///
 /// # Errors
 /// The command cannot be decoded; see [`AdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
-    if encoded.opening().is_some() {
-        // Engines need not understand this attachment.
-        return Ok(Rules(1));
-    }
-    let since = match encoded.any_command()? {
-        AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
-        AnyCommand::Base(Command::MoveShares(_))
-            if encoded.parts().1.get(AttachmentKind::MovementId).is_some() =>
-        {
-            Rules(9)
-        }
-        _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt, AttachmentKind::KeepHalts]
-            .iter()
-            .any(|kind| encoded.parts().1.get(*kind).is_some()) =>
-        {
-            Rules(7)
-        }
-        command => command.since(),
+    let command = encoded.any_command()?;
+    let needs_floor = match command {
+        AnyCommand::Base(Command::DefineCurrency(_) | Command::DefineInstrument(_)) => true,
+        // An opening and an activation take effect without the engines' reading their attachments. Supervisors send
+        // only the notes that the leader asks for.
+        AnyCommand::Base(Command::Tick(_) | Command::RulesVersion(_))
+        | AnyCommand::Extra(ExtraCommand::AuditNote(_)) => false,
+        _ => !encoded.parts().1.is_empty(),
     };
-    Ok(if encoded.parts().1.is_empty() { since } else { since.max(Rules::ATTACHMENTS_SINCE) })
+    Ok(if needs_floor { command.since().max(Rules::FLOOR) } else { command.since() })
 }

@@ -6,7 +6,7 @@ use crate::network::Network;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::event::EventData;
-use wire::{Command, Frame, Rules};
+use wire::{Command, Frame};
 
 #[derive(Clone, Debug)]
 enum Act {
@@ -208,15 +208,9 @@ fn clients_view(harness: &Harness) -> BTreeMap<(usize, u64), u64> {
     cum
 }
 
-fn check(
-    rules: Rules,
-    acts: &[Act],
-    network: Network,
-    lose: u64,
-    in_flight_limit: u64,
-) -> Result<(), TestCaseError> {
+fn check(acts: &[Act], network: Network, lose: u64, in_flight_limit: u64) -> Result<(), TestCaseError> {
     let mut harness =
-        Harness::with(HarnessConfig { gateways: 2, in_flight_limit, rules, ..HarnessConfig::default() });
+        Harness::with(HarnessConfig { gateways: 2, in_flight_limit, ..HarnessConfig::default() });
     harness.hub.lose(lose, network.seed);
     harness.network = network;
     let mut requests = Requests::default();
@@ -268,10 +262,9 @@ proptest! {
     #[test]
     fn every_request_has_one_answer_and_clients_and_engine_agree_on_the_fills(
         acts in proptest::collection::vec(act(), 20..120), network in network(), lose in 0u64..20,
-        in_flight_limit in prop::sample::select(vec![12u64, 1_000]), is_latest in prop::bool::weighted(0.75),
+        in_flight_limit in prop::sample::select(vec![12u64, 1_000]),
     ) {
-        let rules = if is_latest { ::exchange::RULES } else { Rules(1) };
-        check(rules, &acts, network, lose, in_flight_limit)?;
+        check(&acts, network, lose, in_flight_limit)?;
     }
 }
 
@@ -288,7 +281,7 @@ fn answers_to_a_gateways_own_questions_do_not_displace_a_report_that_is_sent_aga
     let replace = Replace { client: 0, back: 2, qty: 1, price: 190 };
     let at_second = [order(3), order(0), replace, Turns(8), cancel, Turns(4), LogOut(0), Turns(3)];
     let acts = [&at_first[..], &moving, &at_second].concat();
-    check(Rules(1), &acts, Network::new(6, 2, 11, 13_888_649_375_949_401_994), 17, 12).unwrap();
+    check(&acts, Network::new(6, 2, 11, 13_888_649_375_949_401_994), 17, 12).unwrap();
 }
 
 /// A gateway's own rejection is lost with its connection. The next gateway asks the engine about the order, but the client logs out
@@ -336,5 +329,5 @@ fn a_client_that_keeps_changing_gateways_learns_that_its_rejected_order_does_not
         ],
         &[connect(2, 0), LogOut(1), LogOut(0), Turns(5), HangUp(0), Turns(22), LogOut(2)],
     ];
-    check(Rules(1), &acts.concat(), Network::new(12, 0, 17, 16_272_076_413_844_993_949), 11, 12).unwrap();
+    check(&acts.concat(), Network::new(12, 0, 17, 16_272_076_413_844_993_949), 11, 12).unwrap();
 }

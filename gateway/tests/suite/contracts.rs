@@ -11,7 +11,7 @@ use wire::event::{FIRST_SKIPPABLE_KIND, InstrumentDefined};
 use wire::extra::{EndContract, ListContract, SettleContract};
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, CurrencyId, EventKind, InstrumentId, Money, Nanos,
-    ParticipantId, Price, Qty, Rules, Symbol,
+    ParticipantId, Price, Qty, Symbol,
 };
 
 pub(crate) const QUESTION: &str = "Will it rain in Zürich? 58=no";
@@ -179,14 +179,10 @@ fn a_request_for_positions_that_cannot_be_served_says_why() {
         ask_for_positions(&mut harness, LONG, fields);
         assert!(!harness.expect_message(LONG, answer).get(58).is_empty());
     }
-    for mut harness in [
-        Harness::under(Rules(9)),
-        Harness::with(HarnessConfig { version: Version::Fix42, ..HarnessConfig::default() }),
-    ] {
-        harness.log_on([LONG]);
-        ask_for_positions(&mut harness, LONG, "1=11");
-        harness.expect_message(LONG, "35=j|380=3");
-    }
+    let mut harness = Harness::with(HarnessConfig { version: Version::Fix42, ..HarnessConfig::default() });
+    harness.log_on([LONG]);
+    ask_for_positions(&mut harness, LONG, "1=11");
+    harness.expect_message(LONG, "35=j|380=3");
 }
 
 #[test]

@@ -54,19 +54,6 @@ fn a_request_behind_a_real_gap_is_answered_although_the_gap_fill_covers_it() {
 }
 
 #[test]
-fn before_rules_6_a_gateway_asks_again_for_what_it_may_have_refused_and_loses_no_new_request() {
-    let mut harness =
-        Harness::with(HarnessConfig { gateways: 2, rules: wire::Rules(5), ..HarnessConfig::default() });
-    harness.gap_fill(0);
-    harness.log_on([0]);
-    harness.stop_reading(0);
-    harness.order(0, "before", 1, 1, "1.00");
-    harness.settle();
-    assert!(reconnect_and_order(&mut harness, "after").contains(&"35=2".to_owned()));
-    assert_eq!(answers(&harness), ["before 0", "after 0"]);
-}
-
-#[test]
 fn a_refusal_for_overload_that_was_lost_with_its_gateway_comes_from_the_next_one() {
     // The second makes ids that 20 bytes cannot hold.
     ["o".to_owned(), "o".repeat(100)].iter().for_each(|prefix| lose_refusals_for_overload(prefix));
@@ -162,18 +149,9 @@ fn answers_from_before_a_reset_are_not_sent_under_the_new_numbers() {
 
 /// A client whose rate is used up sends twenty cancels of its orders at once, each between two new orders.
 fn cancels_between_rejections(in_flight_limit: u64) -> Harness {
-    cancels_between_rejections_under(exchange::RULES, in_flight_limit)
-}
-
-fn cancels_between_rejections_under(rules: wire::Rules, in_flight_limit: u64) -> Harness {
     let limits = node::configuration::SessionLimits { rate: 20, ..crate::harness::UNLIMITED };
-    let mut harness = Harness::with(HarnessConfig {
-        gateways: 2,
-        limits,
-        in_flight_limit,
-        rules,
-        ..HarnessConfig::default()
-    });
+    let mut harness =
+        Harness::with(HarnessConfig { gateways: 2, limits, in_flight_limit, ..HarnessConfig::default() });
     harness.log_on([0]);
     for nth in 0..20 {
         harness.order(0, &format!("rests{nth}"), 1, 1, "1.00");
@@ -235,16 +213,9 @@ fn each_of_those_requests_has_one_answer_from_the_next_gateway_however_little_ro
 
 #[test]
 fn each_is_answered_truly_wherever_the_commands_of_their_gateway_break_off() {
-    // Under rules 9 the commands can break off anywhere, and under later rules between shared frames.
-    assert!(outcomes_of_breaks(wire::Rules(9)) > 10);
-    assert!(outcomes_of_breaks(exchange::RULES) > 1);
-}
-
-/// Checks the answers after each possible loss of commands. Returns how many different numbers of cancels executed.
-fn outcomes_of_breaks(rules: wire::Rules) -> usize {
     let mut executed = BTreeSet::new();
     for lacks in 0..=20 {
-        let mut harness = cancels_between_rejections_under(rules, 1_000);
+        let mut harness = cancels_between_rejections(1_000);
         harness.stop_reading(0);
         harness.core.loggers_write = false;
         harness.run_steps(5);
@@ -265,5 +236,5 @@ fn outcomes_of_breaks(rules: wire::Rules) -> usize {
         );
         executed.insert(count("150=4"));
     }
-    executed.len()
+    assert!(executed.len() > 1, "the commands must break off between several of their frames");
 }

@@ -227,7 +227,7 @@ impl Harness {
         Self::with(HarnessConfig::default())
     }
 
-    /// For tests of earlier rules.
+    /// A cluster that has not activated the newest rules.
     pub(crate) fn under(rules: Rules) -> Self {
         Self::with(HarnessConfig { rules, ..HarnessConfig::default() })
     }

@@ -2,14 +2,14 @@
 
 use crate::harness::{Harness, HarnessConfig};
 use wire::batch::{Action, Describe, MAX_OPERATIONS, Operation, Transfer};
-use wire::command::{AccountStatus, MoveAccount, Overdraft, RulesVersion, SetAccountStatus};
+use wire::command::{AccountStatus, MoveAccount, Overdraft, SetAccountStatus};
 use wire::command::{AmountRule, TransferMode};
 use wire::extension::LedgerIdCheck;
-use wire::{AccountId, AccountName, Attachments, ClOrdId, CurrencyId, Money, Rules, Seq};
+use wire::{AccountId, AccountName, Attachments, ClOrdId, CurrencyId, Money, Seq};
 
 /// Clients 0 and 1 belong to the participant with account 11, client 2 to the one with account 21.
-fn with_rules(rules: Rules) -> Harness {
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, rules, ..HarnessConfig::default() });
+fn logged_on() -> Harness {
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..HarnessConfig::default() });
     harness.log_on([0, 1, 2]);
     harness
 }
@@ -25,23 +25,12 @@ fn expect(harness: &mut Harness, client: usize, msg_type: &str, line: &str, repo
 
 /// Alice belongs to clients 0 and 1 and has 100 USD, Bob belongs to client 2.
 fn with_accounts() -> Harness {
-    with_accounts_under(::exchange::RULES)
-}
-
-fn with_accounts_under(rules: Rules) -> Harness {
-    let mut harness = with_rules(rules);
+    let mut harness = logged_on();
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["35=UX|5001=a|372=UA|5015=0|5002=alice"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=bob", &["35=UX|5001=a|372=UA|5015=0|5002=bob"]);
     let funded = "5015=0|372=UT|5017=11|5005=100.0000|15=USD|5006=1";
     expect(&mut harness, 0, "UT", "5001=fund|5003=11|5004=alice|5005=100|15=USD", &[funded]);
     harness
-}
-
-#[test]
-fn earlier_rules_have_no_ledger_and_the_text_says_how_to_get_it() {
-    let mut harness = with_rules(Rules(2));
-    let refusal = "35=j|372=UA|379=a|380=3|58=accounts, transfers and holds begin with rules 3: an operator activates them with `lockstep rules 3`";
-    expect(&mut harness, 0, "UA", "5001=a|5002=alice", &[refusal]);
 }
 
 #[test]
@@ -159,9 +148,6 @@ fn reports_that_were_missed_come_after_the_next_logon_through_another_gateway() 
 #[test]
 fn an_overloaded_exchange_refuses_transfers_but_lets_holds_end() {
     let mut harness = Harness::with(HarnessConfig { in_flight_limit: 20, ..HarnessConfig::default() });
-    for rules in [2, 3] {
-        harness.core.submit(harness.now, &RulesVersion { rules: Rules(rules), reserved: [0; 4] });
-    }
     harness.log_on([0]);
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
     let hold = "5001=h|5003=11|5004=alice|5005=1|15=USD|5006=2";
@@ -183,7 +169,7 @@ fn an_overloaded_exchange_refuses_transfers_but_lets_holds_end() {
 
 #[test]
 fn money_for_another_cluster_is_withheld_until_its_coordinator_posts_or_voids_it() {
-    let mut harness = with_rules(Rules(4));
+    let mut harness = logged_on();
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=to-paris", &["5015=0|5016=1048577"]);
     let (account, status, overdraft) = (AccountId(1_048_577), AccountStatus::Open, Overdraft::Allowed);
@@ -219,7 +205,7 @@ fn money_for_another_cluster_is_withheld_until_its_coordinator_posts_or_voids_it
 
 #[test]
 fn a_moved_account_refuses_to_pay_and_names_its_cluster() {
-    let mut harness = with_rules(Rules(5));
+    let mut harness = logged_on();
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0|5016=1048576"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=to-paris", &["5015=0|5016=1048577"]);
     let (account, status, overdraft) = (AccountId(1_048_577), AccountStatus::Open, Overdraft::Allowed);
@@ -231,13 +217,6 @@ fn a_moved_account_refuses_to_pay_and_names_its_cluster() {
         "35=UX|5015=8|5022=1|5024=52|58=the account is in the cluster paris now: send the request there";
     expect(&mut harness, 0, "UT", "5001=t|5003=alice|5004=11|5005=1|15=USD", &[refused]);
     expect(&mut harness, 0, "UT", "5001=t|5003=alice|5004=11|5005=1|15=USD", &[refused]);
-}
-
-#[test]
-fn transfers_to_other_clusters_begin_with_rules_4() {
-    let mut harness = with_rules(Rules(3));
-    let text = "35=j|380=3|58=transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
-    expect(&mut harness, 0, "UT", "5001=s|5003=alice|5004=pierre|5005=1|15=USD|5027=paris", &[text]);
 }
 
 /// Appends a transfer whose sender claims that its id is unused.
@@ -270,16 +249,12 @@ pub(crate) fn push_transfer(
 
 #[test]
 fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
-    let mut harness = with_accounts_under(Rules(5));
+    let mut harness = with_accounts();
     let mut batch = Vec::new();
     push_transfer(&mut batch, "b1", ("11", "alice"), 10_000, false);
     push_transfer(&mut batch, "b2", ("alice", "bob"), 10_000, false);
     push_transfer(&mut batch, "b3", ("alice", "bob"), 1, true);
     push_transfer(&mut batch, "b4", ("alice", "carl"), 1, false);
-    harness.send_batch(0, 9, &batch);
-    harness.settle();
-    assert!(harness.expect_message(0, "35=j|372=UB|379=9|380=3").to_string().contains("lockstep rules 6"));
-    harness.activate(::exchange::RULES);
     harness.send_batch(0, 9, &batch);
     harness.settle();
     harness.expect_message(0, "35=UX|5030=9|5031=1|5001=b1|372=UT|5015=0|5035=101.0000");
@@ -295,7 +270,7 @@ fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
 
 #[test]
 fn the_largest_batch_passes() {
-    let mut harness = with_rules(Rules(6));
+    let mut harness = logged_on();
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
     let mut batch = Vec::new();
     for number in 0..MAX_OPERATIONS {
@@ -312,7 +287,7 @@ fn the_largest_batch_passes() {
 
 #[test]
 fn legs_and_posts_keep_code_and_reference_and_there_may_be_32_legs() {
-    let mut harness = with_rules(Rules(6));
+    let mut harness = logged_on();
     let label = "5009=7|5010=000102030405060708090a0b0c0d0e0f";
     let mut legs = String::new();
     for number in 1..32 {

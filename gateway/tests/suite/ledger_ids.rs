@@ -7,8 +7,8 @@ use crate::message::FixMessage;
 use ::exchange::Limits;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use std::fmt;
+use wire::InstrumentId;
 use wire::command::{EndDay, Phase, SetPhase};
-use wire::{InstrumentId, Rules};
 
 /// So small that files are written and merged.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 32, waiting_tables: 8, filter_bytes: 1 << 12 };
@@ -59,23 +59,12 @@ fn transfer(id: &str) -> String {
 }
 
 #[test]
-fn a_request_to_the_ledger_gets_its_first_answer_for_good_although_the_engine_forgets_its_id() {
-    repeat_forgotten_requests(::exchange::RULES);
-}
-
-#[test]
-fn under_rules_6_a_request_with_a_forgotten_id_is_refused() {
-    repeat_forgotten_requests(Rules(6));
-}
-
-#[test]
-fn an_evicted_transfer_gets_its_first_answer_after_the_upgrade_although_its_events_are_deleted() {
+fn an_evicted_transfer_gets_its_first_answer_after_a_restart_although_its_events_are_deleted() {
     let index = FollowedIndex::default();
     let mut ids = index.open();
     let engine = Limits { resting_orders: 64, names: REMEMBERED, ..Limits::default() };
     let followed_ids = Some(index.clone());
-    let mut harness =
-        Harness::with(HarnessConfig { followed_ids, engine, rules: Rules(9), ..HarnessConfig::default() });
+    let mut harness = Harness::with(HarnessConfig { followed_ids, engine, ..HarnessConfig::default() });
     harness.log_on([0]);
     expect(&mut harness, 0, ("UA", "5001=open|5002=alice"), "5015=0");
     expect(&mut harness, 0, ("UT", "5001=fund|5003=11|5004=alice|5005=100|15=USD"), "5015=0");
@@ -101,8 +90,7 @@ fn an_evicted_transfer_gets_its_first_answer_after_the_upgrade_although_its_even
     send_new(&mut harness, &mut ids, 90_000);
     let mut ids = restart(ids);
 
-    // The ids that are appended lie below the old ones, which so are above the highest that the index knows.
-    harness.activate(Rules(10));
+    // These ids lie below the first ones.
     send_new(&mut harness, &mut ids, 10_000);
     let is_appended = |name: &String| index.disk.bytes(name).starts_with(b"LSIDAPP");
     assert!(index.disk.names().iter().any(is_appended));
@@ -117,22 +105,17 @@ fn an_evicted_transfer_gets_its_first_answer_after_the_upgrade_although_its_even
     send(&mut harness, 50_000, "5015=0|5019=94.8700");
 }
 
-fn repeat_forgotten_requests(rules: Rules) {
+#[test]
+fn a_request_to_the_ledger_gets_its_first_answer_for_good_although_the_engine_forgets_its_id() {
     let again = |first: &'static str| match first {
-        _ if !rules.recalls_forgotten_ids() => "5015=8|5024=2",
         "5015=0" => "5015=1",
         refusal => refusal,
     };
     let index = FollowedIndex::default();
     let mut ids = index.open();
     let engine = Limits { resting_orders: 64, names: REMEMBERED, ..Limits::default() };
-    let config = HarnessConfig {
-        followed_ids: Some(index.clone()),
-        engine,
-        gateways: 2,
-        rules,
-        ..HarnessConfig::default()
-    };
+    let config =
+        HarnessConfig { followed_ids: Some(index.clone()), engine, gateways: 2, ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
     harness.log_on([0, 1]);
 
@@ -175,8 +158,7 @@ fn repeat_forgotten_requests(rules: Rules) {
             }
         }
         expect(harness, 0, ("UT", &transfer("t0")), again("5015=0"));
-        let other = if rules.recalls_forgotten_ids() { "5015=8|5024=47" } else { "5015=8|5024=2" };
-        expect(harness, 0, ("UT", &transfer("t1").replace("0.01", "0.02")), other);
+        expect(harness, 0, ("UT", &transfer("t1").replace("0.01", "0.02")), "5015=8|5024=47");
         assert_eq!(send_chain(harness, [again("5015=0"); 2]), hashes);
     };
     check_first(&mut harness);

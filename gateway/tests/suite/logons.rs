@@ -486,3 +486,23 @@ fn two_clients_of_one_session_do_not_log_each_other_out_in_turns() {
     harness.settle();
     harness.expect_message(0, "35=A");
 }
+
+#[test]
+fn below_the_floor_a_logon_is_refused_with_the_remedy_until_the_rules_are_activated() {
+    for rules in [1, 5, 9] {
+        let mut harness = Harness::under(wire::Rules(rules));
+        assert!(harness.node(0).cut_off().is_some_and(|problem| problem.contains("`lockstep rules 10`")));
+        let events = harness.events().count();
+        harness.connect(0, 0);
+        harness.settle();
+        assert!(harness.expect_later(0, "35=5").get(58).contains("`lockstep rules 10`"));
+        assert_eq!((harness.is_logged_on(0), harness.events().count()), (false, events));
+
+        harness.activate(wire::Rules::FLOOR);
+        assert_eq!(harness.node(0).cut_off(), None);
+        harness.log_on([0]);
+        harness.order(0, "first", 1, 1, "1.00");
+        harness.settle();
+        harness.expect_later(0, "35=8|11=first|150=0");
+    }
+}

@@ -52,19 +52,6 @@ fn an_id_that_does_not_fit_is_refused_with_what_would() {
 }
 
 #[test]
-fn the_log_has_no_such_id_before_rules_3() {
-    let mut harness = Harness::under(wire::Rules(2));
-    harness.log_on([0]);
-    harness.send(0, "D", &format!("11={ORDER}|55=ABC|54=1|38=1|40=2|44=1"));
-    harness.settle();
-    let refusal = harness.expect_message(0, "35=3|371=11|373=5|372=D");
-    assert!(refusal.get(58).ends_with("which the exchange takes from its rules 3 on"), "{refusal}");
-    harness.send(0, "x", &format!("320={ORDER}|559=0|55=ABC"));
-    harness.settle();
-    harness.expect_message(0, &format!("35=y|320={ORDER}"));
-}
-
-#[test]
 fn a_refusal_that_was_lost_with_a_gateway_is_sent_by_the_next_one() {
     let mut harness = logged_on(2);
     harness.stop_reading(0);

@@ -90,11 +90,6 @@ fn what_cannot_be_carried_out_is_refused_as_a_whole() {
     harness.expect_message(0, "35=j|379=timed");
     quote(harness, "117=no-window|5037=3", &[entry]);
     harness.expect_message(0, "35=3|371=5038");
-
-    let harness = &mut Harness::under(wire::Rules(5));
-    harness.log_on([0]);
-    quote(harness, "117=early", &[entry]);
-    harness.expect_message(0, "35=j|58=quotes are not supported before the exchange's rules 6");
 }
 
 #[test]
@@ -153,10 +148,6 @@ fn a_limit_on_quantity_pulls_the_quotes_of_its_group_and_says_so() {
         quote(harness, "117=q3|5043=5", &entries);
         harness.expect_message(0, "35=3|371=5038");
     }
-    let harness = &mut Harness::under(wire::Rules(6));
-    harness.log_on([0]);
-    quote(harness, "117=early|5047=Y", &["299=e|55=ABC|132=0.95|134=10"]);
-    assert!(harness.expect_message(0, "35=j|379=early").get(58).contains("`lockstep rules 7`"));
 }
 
 #[test]

@@ -1,17 +1,12 @@
 //! Every invalid message gets the right answer, and other clients trade on.
 
 use crate::harness::Harness;
-use wire::Rules;
 
 /// Client 0 sends an invalid message and gets this answer. Client 1 trades before and after, and gets nothing
 /// of it.
 #[track_caller]
 fn expect_refusal(msg_type: &str, line: &str, answer: &str) -> Harness {
-    expect_refusal_under(::exchange::RULES, msg_type, line, answer)
-}
-
-fn expect_refusal_under(rules: Rules, msg_type: &str, line: &str, answer: &str) -> Harness {
-    let mut harness = Harness::under(rules);
+    let mut harness = Harness::new();
     harness.log_on([0, 1]);
     harness.order(1, "before", 2, 5, "10.00");
     harness.settle();
@@ -234,39 +229,11 @@ fn a_side_that_is_not_supported_is_refused() {
 }
 
 #[test]
-fn before_rules_6_a_short_sale_is_refused() {
-    const SHORT: &str = "58=Side(54)=5 is not supported: use 1 (buy) or 2 (sell)";
-    let expect = |msg_type, line, answer: &str| {
-        expect_refusal_under(Rules(5), msg_type, line, &format!("{answer}|{SHORT}"))
-    };
-    expect("D", "11=x|55=ABC|54=5|38=1|40=2|44=1", "35=8|150=8|39=8|54=2|103=11");
-    expect("H", "11=x|55=ABC|54=5|790=q", "35=j|372=H|379=x|380=0");
-    expect_refusal_under(
-        Rules(1),
-        "F",
-        "11=x|41=y|55=ABC|54=5",
-        &format!("35=9|11=x|41=y|434=1|102=99|{SHORT}"),
-    );
-}
-
-#[test]
 fn a_missing_field_is_named() {
     expect_refusal("D", "55=ABC|54=1|38=1|40=2|44=1", "35=3|371=11|373=1|372=D");
     expect_refusal("D", "11=x|54=1|38=1|40=2|44=1", "35=3|371=55|373=1|372=D");
     expect_refusal("F", "11=x|55=ABC|54=1", "35=3|371=41|373=1|372=F");
     expect_refusal("G", "11=x|41=y|55=ABC|54=1|38=1", "35=3|371=40|373=1|372=G");
-}
-
-#[test]
-fn before_rules_3_an_id_has_at_most_twenty_printable_characters() {
-    expect_refusal_under(
-        Rules(2),
-        "D",
-        "11=123456789012345678901|55=ABC|54=1|38=1|40=2|44=1",
-        "35=3|371=11|373=5",
-    );
-    expect_refusal_under(Rules(2), "F", "11=x|41=123456789012345678901|55=ABC|54=1", "35=3|371=41|373=5");
-    expect_refusal_under(Rules(2), "D", "11=\u{fc}|55=ABC|54=1|38=1|40=2|44=1", "35=3|371=11|373=5");
 }
 
 #[test]

@@ -69,11 +69,10 @@ fn id(text: &str) -> ClOrdId {
     ClOrdId::new(text.as_bytes()).unwrap()
 }
 
-/// A gateway with an index, under these rules. Client 0 and 1 are logged on.
-fn harness(rules: u32) -> (Harness, TestIndex) {
+/// A gateway with an index. Client 0 and 1 are logged on.
+fn harness() -> (Harness, TestIndex) {
     let index = TestIndex::default();
-    let config =
-        HarnessConfig { used_ids: Some(index.clone()), rules: Rules(rules), ..HarnessConfig::default() };
+    let config = HarnessConfig { used_ids: Some(index.clone()), ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
     harness.log_on([0, 1]);
     (harness, index)
@@ -99,7 +98,7 @@ fn checks_of(harness: &Harness, session: u32) -> Vec<(ClOrdId, Option<ChangeIdCh
 
 #[test]
 fn each_request_carries_what_the_index_knows_of_its_ids() {
-    let (mut harness, index) = harness(3);
+    let (mut harness, index) = harness();
     let requests = |harness: &mut Harness| {
         harness.order(0, "new", 1, 1, "1.00");
         harness.send(0, "G", "11=replace|41=a|55=ABC|54=1|38=12|40=2|44=1.00");
@@ -134,17 +133,8 @@ fn each_request_carries_what_the_index_knows_of_its_ids() {
 }
 
 #[test]
-fn engines_of_earlier_rules_get_no_checks() {
-    let (mut harness, index) = harness(2);
-    index.answers().complete_to = Some(Seq(90));
-    harness.order(0, "a", 1, 1, "1.00");
-    harness.settle();
-    assert_eq!(checks_of(&harness, 1), [(id("a"), None)]);
-}
-
-#[test]
 fn a_request_waits_for_the_disk_with_all_later_ones_of_its_client_only() {
-    let (mut harness, index) = harness(3);
+    let (mut harness, index) = harness();
     index.answers().complete_to = Some(Seq(90));
     index.answers().loading.insert(id("old"));
     harness.order(0, "first", 1, 1, "1.00");
@@ -163,7 +153,7 @@ fn a_request_waits_for_the_disk_with_all_later_ones_of_its_client_only() {
 
 #[test]
 fn a_disk_that_does_not_answer_delays_a_request_for_a_moment_only() {
-    let (mut harness, index) = harness(3);
+    let (mut harness, index) = harness();
     index.answers().complete_to = Some(Seq(90));
     index.answers().loading.insert(id("old"));
     harness.order(0, "old", 1, 1, "1.00");
@@ -180,7 +170,7 @@ fn a_disk_that_does_not_answer_delays_a_request_for_a_moment_only() {
 #[test]
 fn a_waiting_request_of_a_client_that_leaves_still_counts() {
     for leaves_by_logout in [false, true] {
-        let (mut harness, index) = harness(3);
+        let (mut harness, index) = harness();
         index.answers().complete_to = Some(Seq(90));
         index.answers().loading.insert(id("old"));
         harness.order(0, "old", 1, 1, "1.00");
@@ -272,7 +262,7 @@ fn the_first_order_of_the_day_is_a_duplicate_until_the_day_ends() {
 
 #[test]
 fn a_batch_waits_for_an_index_that_is_behind_and_orders_of_others_do_not() {
-    let (mut harness, index) = harness(6);
+    let (mut harness, index) = harness();
     index.follow(&harness);
     index.answers().is_behind = true;
     let mut operations = Vec::new();

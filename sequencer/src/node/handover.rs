@@ -103,9 +103,7 @@ impl<T: Transport> SequencerNode<T> {
             }
             SequencerState::Candidate(_) => false,
         };
-        // A leader of an earlier release would not tell its successor that it has stepped down.
-        let rules = self.committed_state.stream_state.cluster_rules();
-        if must_wait && now < *until && rules.hands_over_leadership() {
+        if must_wait && now < *until {
             return 0;
         }
         if self.leads() {

@@ -9,6 +9,10 @@
 //!
 //! The state is derived from the log. A marked `EpochStart` begins a closure, and the first frame with a later timestamp
 //! ends it. Releases up to 0.6.0 neither write the mark nor stop the time, so a log in which they have traded is open.
+//!
+//! A cluster whose rules are below [`Rules::FLOOR`] waits for its operator too. Its leader stops the time in the same
+//! way, and its gateways accept no logon. That needs no mark in the log, because the active rules show it, and it ends
+//! with the command that activates newer ones.
 
 use crate::AdminCommand;
 use crate::text::Utc;
@@ -16,10 +20,19 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use wire::command::{EpochStart, Tick};
 use wire::operators::{OpenCluster, OperatorAction};
-use wire::{Command, CommandKind, Epoch, Frame, Nanos, Seq};
+use wire::{Command, CommandKind, Epoch, Frame, Nanos, Rules, Seq};
 
 /// What an operator is told about a closed cluster.
 pub const NEXT_STEP: &str = "Nothing trades or pays until you have repeated the lost decisions, and opened the cluster with `lockstep open`.";
+
+/// What the clients and operators of an exchange are told while its rules are below the floor.
+pub const EXCHANGE_BELOW_FLOOR: &str =
+    "the cluster is closed under old rules, until an operator runs `lockstep rules 10`";
+const _: () = assert!(Rules::FLOOR.0 == 10, "the text above must name the floor");
+
+/// What the clients and operators of a service are told while its revision is below the floor.
+pub const SERVICE_BELOW_FLOOR: &str =
+    "the cluster is closed under an old revision, until an operator runs `activate`";
 
 /// Why a cluster is closed. The numbers are stored in logs and snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

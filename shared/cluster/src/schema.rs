@@ -21,6 +21,9 @@ pub const RAISES_LEVEL_SINCE: u8 = 2;
 /// revision 0.
 pub const REVISION: u8 = 3;
 
+/// The oldest [revision](REVISION) under which a service's clients are served. Its [level](LEVEL) is [`Rules::FLOOR`].
+pub const FLOOR_REVISION: u8 = 3;
+
 /// Builds the command that activates `version` of a custom service, together with the newest library revision
 /// ([`REVISION`]). The command never lowers a version or revision that is already active.
 #[must_use]
@@ -32,6 +35,12 @@ pub const fn service_activation(version: Rules) -> RulesVersion {
 #[must_use]
 pub const fn revision_of(command: &RulesVersion) -> u8 {
     command.reserved[1]
+}
+
+/// The [level](LEVEL) that a command in a service's log activates, or 0 for none.
+#[must_use]
+pub const fn level_of(command: &RulesVersion) -> Rules {
+    Rules(command.reserved[0] as u32)
 }
 
 /// Validates, authorises and formats an application's messages. The default methods suit an application that

@@ -82,23 +82,13 @@ impl RemoveHostArgs {
     }
 }
 
-/// Returns the current voters, after checking that every running supervisor is of a release that supports
-/// removing voters.
+/// Waits for the current voters, and for a report from every running node.
 fn known_voters(client: &mut InstructionClient) -> anyhow::Result<Voters> {
     let until = client.monitor.now().saturating_add(wire::Nanos::SECOND);
     while client.monitor.now() < until || client.monitor.board.voters().is_none() {
-        client.receive("a leading supervisor of a release that can remove voters", &mut |_| {})?;
+        client.receive("a leading supervisor", &mut |_| {})?;
     }
-    let board = &client.monitor.board;
-    for node in client.configuration().nodes_of(Role::Supervisor) {
-        let is_earlier = board.supplement(node.id).is_some_and(|supplement| supplement.voters.is_none());
-        ensure!(
-            !is_earlier,
-            "{} runs a release that cannot remove voters: upgrade it first; nothing was changed",
-            node.name
-        );
-    }
-    board.voters().cloned().context("no supervisor leads")
+    client.monitor.board.voters().cloned().context("no supervisor leads")
 }
 
 /// Removes from the configuration file those hosts whose voters have all been removed.

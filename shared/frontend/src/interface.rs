@@ -16,6 +16,9 @@ pub trait Frontend: Send + 'static {
     /// The range of command kinds for which the gateway measures latency and publishes it as a metric.
     const TIMED_KINDS: RangeInclusive<u8>;
 
+    /// What clients and operators are told while the cluster's rules are below [`Rules::FLOOR`].
+    const BELOW_FLOOR: &'static str;
+
     /// The sender through which the frontend submits all commands. The gateway updates it with its own
     /// incarnation number, with the commands that have committed, and with the cluster's overload state.
     fn commands(&self) -> &CommandSender;

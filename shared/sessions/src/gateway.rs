@@ -31,7 +31,6 @@ use zerocopy::IntoBytes;
 const HEARTBEAT_INTERVAL: Nanos = Nanos::from_millis(250);
 /// The response to every failed logon. It does not say which names exist.
 const LOGON_FAILED: &str = "this gateway requires a logon with a caller's name and its password or certificate. Check them; after several failures, wait before you try again";
-const NOT_ACTIVATED: &str = "this cluster cannot identify callers yet: an operator must run `activate`";
 
 #[derive(Debug, Default)]
 struct Connection {
@@ -54,9 +53,6 @@ pub struct ServiceFrontend {
     connections: BTreeMap<ConnectionId, Connection>,
     /// `None` if this gateway serves anonymous clients.
     logons: Option<Logons>,
-    /// Whether the cluster supports named callers (authenticated clients) yet. A cluster that release 0.3.0
-    /// created does so only after an operator has run `activate`. Until then, logons are rejected.
-    has_callers: bool,
     /// The active revision, if it is one that engines announce by number, and otherwise 0.
     announced_revision: Revision,
     /// The parts received so far of a long reply. One reply's events are consecutive.
@@ -123,7 +119,6 @@ impl ServiceFrontend {
             commands: CommandSender::new(gateway, limit),
             connections: BTreeMap::new(),
             logons: None,
-            has_callers: false,
             announced_revision: Revision::default(),
             long_reply: Vec::new(),
             unanswered: VecDeque::new(),
@@ -154,6 +149,9 @@ impl ServiceFrontend {
 
     fn handle_bytes(&mut self, now: Nanos, id: ConnectionId, bytes: &[u8], out: Out<'_>) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
+        if !self.announced_revision.serves_clients() {
+            return self.disconnect(id, Some(Self::BELOW_FLOOR), out);
+        }
         if let Some(logons) = self.logons.as_mut().filter(|_| connection.caller.is_empty()) {
             let decision = logons.pending.handle_bytes(now, id, bytes);
             return self.handle_decision(now, id, decision, out);
@@ -172,9 +170,6 @@ impl ServiceFrontend {
                 return self.disconnect(id, Some(LOGON_FAILED), out);
             }
         };
-        if !self.has_callers {
-            return self.disconnect(id, Some(NOT_ACTIVATED), out);
-        }
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.caller = identified.comp_id;
         let mut hasher = DefaultHasher::new();
@@ -376,8 +371,7 @@ impl ServiceFrontend {
     fn probe(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) {
         let Some(follower) = self.followers.get_mut(&id).filter(|it| it.probe.is_none()) else { return };
         if self.commands.admission.overload().is_none() && !self.restrictions.is_halted && !self.is_stopping {
-            // Closing session 0 is a no-op that engines of every release respond to, because no session has
-            // that id.
+            // Closing session 0 is a no-op, because no session has that id.
             self.commands.send_encoded(now, COMMAND_KIND, Head::new(Kind::Close, 0).as_bytes(), out);
             self.last_probe = self.commands.admission.numbered();
             follower.probe = Some(self.last_probe);
@@ -386,21 +380,21 @@ impl ServiceFrontend {
 }
 
 /// Reads the message header that a service's engine stores in the definitions section of a snapshot. Its
-/// `number` is the number of the next publication, and its `kind` is `Activated` if callers may log on.
+/// `number` is the number of the next publication, and its `token` is the revision.
 fn announcement(snapshot: &SnapshotMetadata) -> Result<Head, FrameError> {
     protocol::read_event(&Event::read(snapshot.definitions())?).map(|(event, _)| event.head)
 }
 
 impl ServiceFrontend {
-    /// Notes which features the log has activated, from an engine's event or a snapshot's [`announcement`].
+    /// Notes which revision the log has activated, from an engine's event or a snapshot's [`announcement`].
     fn handle_announcement(&mut self, head: Head) {
-        self.has_callers = head.kind == Kind::Activated;
         self.announced_revision = Revision(u8::try_from(head.token).unwrap_or(u8::MAX));
     }
 }
 
 impl Frontend for ServiceFrontend {
     const TIMED_KINDS: RangeInclusive<u8> = COMMAND_KIND..=COMMAND_KIND;
+    const BELOW_FLOOR: &'static str = cluster::closure::SERVICE_BELOW_FLOOR;
 
     fn commands(&self) -> &CommandSender {
         &self.commands
@@ -508,9 +502,8 @@ impl Frontend for ServiceFrontend {
             sessions: self.connections.len(),
             unanswered: self.unanswered.len(),
             last_event: self.last_event,
-            // Before revision 3, a service's gateway is not told which rules the cluster follows. It then sends
-            // commands in the format of rules 7.
-            cluster_rules: if self.announced_revision.shares_frames() { Rules(10) } else { Rules(7) },
+            // Older revisions do not announce themselves. The oldest has the level of rules 7.
+            cluster_rules: if self.announced_revision.serves_clients() { Rules::FLOOR } else { Rules(7) },
             shed: &self.shed,
         }
     }

@@ -8,6 +8,11 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Revision(pub(crate) u8);
 
 impl Revision {
+    /// Whether gateways serve clients. Under older revisions, a cluster only replays its log and takes operators' commands.
+    pub(crate) fn serves_clients(self) -> bool {
+        self.0 >= cluster::schema::FLOOR_REVISION
+    }
+
     /// Whether sessions belong to callers, and the service can publish to one caller.
     pub(crate) fn has_callers(self) -> bool {
         self.0 >= 1

@@ -149,7 +149,7 @@ impl Client {
     }
 
     /// Asks for the peer's lineage (which restore of the cluster its log stems from) and whether its log is
-    /// empty. Returns `None` if it does not respond, as is the case with older releases.
+    /// empty. Returns `None` if it does not respond.
     pub(super) async fn log(&mut self) -> Option<PeerLog> {
         match self.ask(&Request::Lineage(self.peers.lineage.get())).await? {
             Reply::Lineage(log) => Some(log),
@@ -157,22 +157,10 @@ impl Client {
         }
     }
 
-    /// Asks for the peer's Raft vote and the end of its log. A peer of an older release does not know this
-    /// request, so it is sent a harmless vote request instead, whose response contains both.
+    /// Asks for the peer's Raft vote and the end of its log.
     pub(super) async fn standing(&mut self) -> Option<RaftState> {
-        match timeout(self.peers.limit, self.exchange(&Request::RaftState)).await.ok()? {
-            Ok(Reply::RaftState(standing)) => return Some(standing),
-            Err(CallError::Io(_)) => {}
-            _ => return None,
-        }
-        // The peer probably runs an older release, and has closed the connection. Fall back to a vote
-        // request. Its response does not include a lineage, but ours can be assumed: the new connection
-        // declares it, and a peer with a different lineage would refuse the request.
-        let lineage = self.peers.lineage.get();
-        match self.ask(&Request::Vote(RaftState::probe())).await? {
-            Reply::Vote(Ok(VoteResponse { vote, last_log_id: last, .. })) => {
-                Some(RaftState { lineage, vote, last, ..RaftState::default() })
-            }
+        match self.ask(&Request::RaftState).await? {
+            Reply::RaftState(standing) => Some(standing),
             _ => None,
         }
     }
@@ -185,7 +173,7 @@ impl Client {
         }
     }
 
-    /// Sends a request without logging a failure, since a peer of an older release may not know the request.
+    /// Sends a request without logging a failure, since the caller polls peers that may be down.
     async fn ask(&mut self, request: &Request) -> Option<Reply> {
         timeout(self.peers.limit, self.exchange(request)).await.ok()?.ok()
     }

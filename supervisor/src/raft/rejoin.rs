@@ -227,8 +227,7 @@ impl Rejoin {
         abandonment.advance(&self.peers, clients).await;
         match abandonment.unconfirmed().next() {
             Some(node) => anyhow::bail!(
-                "the supervisor with id {node} has not confirmed that it shuts out the missing ones. If it runs release 0.4.0 or \
-                 an earlier one, upgrade it"
+                "the supervisor with id {node} has not confirmed that it shuts out the missing ones"
             ),
             None => Ok(()),
         }

@@ -279,6 +279,7 @@ impl<W: Workload> HistoryChecker<W> {
         self.check_fifo(command)?;
         self.check_audit_note(command)?;
         self.check_closure(command)?;
+        self.check_floor(command)?;
         W::execute(&mut self.reference, command)
             .map_err(|error| broken("execution", format_args!("{error}")))?;
         let Self { reference, events, record, closure, .. } = self;
@@ -319,6 +320,36 @@ impl<W: Workload> HistoryChecker<W> {
         let orders = frames.filter(|frame| { frame.header().source } == OPERATORS);
         let orders = orders.filter(|frame| frame.header().kind != wire::ExtraCommandKind::AuditNote as u8);
         orders.filter_map(|frame| Some(frame.any_command().ok()?.act()?.why)).collect()
+    }
+
+    /// Whether the history ends under rules that serve no clients.
+    pub(crate) fn is_below_floor(&self) -> bool {
+        let stream = self.reference.stream_state();
+        stream.has_rules() && !stream.cluster_rules().serves_clients()
+    }
+
+    /// Below the floor, the time stands still, no client logs on, and the agenda issues nothing.
+    fn check_floor(&self, frame: &Frame<'_>) -> Verdict {
+        use wire::CommandKind::{DefineInstrument, EpochStart, SessionLogon, SetPhase};
+        let (header, before) = (frame.header(), self.reference.stream_state().timestamp());
+        if !self.is_below_floor() {
+            if header.kind == SetPhase as u8 && { header.source } != OPERATORS {
+                crate::trace::count("step of the calendar");
+            }
+            return Ok(());
+        }
+        if header.kind == EpochStart as u8 {
+            crate::trace::count("epoch begun below the floor");
+        }
+        let is_served =
+            [SessionLogon, DefineInstrument, SetPhase].iter().any(|kind| *kind as u8 == header.kind);
+        if is_served || { header.timestamp } > before {
+            return Err(broken(
+                "floor",
+                format_args!("{} acts under rules below the floor", frame.position()),
+            ));
+        }
+        Ok(())
     }
 
     /// An accepted loss closes the cluster, nothing else does, and only an operator ends the closure.

@@ -1,4 +1,4 @@
-//! The operator. It accepts a loss where votes are gone for good, opens the cluster afterwards, and quarantines a command that makes
+//! The operator. It accepts a loss where votes are gone for good, opens the cluster afterwards, activates rules that serve clients, and quarantines a command that makes
 //! engines panic. Where the plan asks for it, it gives further instructions, each until it is accepted:
 //! deposits, and nodes to promote, drain, remove and return.
 //!
@@ -9,12 +9,13 @@ use crate::simulation::{SimEvent, Simulation, THREADS};
 use crate::trace;
 use crate::workload::Workload;
 use cluster::{
-    Envelope, Instruction, Message, NodeOperation, OperatorRequest, QuorumLoss, Role, SignedInstruction,
-    control,
+    AdminCommand, Envelope, Instruction, Message, NodeOperation, OperatorRequest, QuorumLoss, Role,
+    SignedInstruction, control,
 };
 use std::net::{SocketAddr, SocketAddrV4};
+use wire::command::RulesVersion;
 use wire::operators::OperatorAction;
-use wire::{Nanos, OPERATORS, OperatorName, Position, ReasonText};
+use wire::{Nanos, OPERATORS, OperatorName, Position, ReasonText, Rules};
 
 /// How often the operator looks at the cluster.
 const INTERVAL: Nanos = Nanos::from_millis(40);
@@ -22,6 +23,10 @@ const INTERVAL: Nanos = Nanos::from_millis(40);
 const CONFIRMATIONS: u32 = 3;
 /// A closed cluster is opened after this many looks, so that clients and faults meet it closed.
 const LOOKS_WHILE_CLOSED: u64 = 8;
+/// Old rules are replaced after this many looks, so that clients, faults and the calendar meet them.
+const LOOKS_BELOW_FLOOR: u64 = 40;
+/// The id of the instruction that activates the rules. No other instruction has it.
+const ACTIVATION: u64 = FIRST_OPENING - 1;
 /// The ids of the instructions that open the cluster begin here, above those of all others.
 const FIRST_OPENING: u64 = 1 << 32;
 /// Every third instruction is about a node; the others are deposits.
@@ -40,6 +45,8 @@ pub(crate) struct Operator {
     stop_seen: u32,
     /// How many looks have shown a closed cluster.
     closed_seen: u64,
+    /// How many looks have shown rules below the floor.
+    below_floor_seen: u64,
     /// The present instruction, from 1 on. All before it are accepted.
     instruction: u64,
     /// How many messages with instructions were sent.
@@ -51,6 +58,7 @@ impl<W: Workload> Simulation<W> {
         self.schedule(self.now.saturating_add(INTERVAL), SimEvent::Operator);
         self.quarantine_poison();
         self.open_cluster();
+        self.activate_rules();
         self.give_next_instruction();
         W::operate(self);
         // Loggers that are only away may come back with what they hold. To go on without them would make two
@@ -84,6 +92,20 @@ impl<W: Workload> Simulation<W> {
             let id = FIRST_OPENING + seen / LOOKS_WHILE_CLOSED;
             let opening = closure.opening(OperatorAction { by: operator(), why: reason(id) });
             self.send_instruction(seen as usize % self.hosts.len(), id, OperatorRequest::Command(opening));
+        }
+    }
+
+    /// Activates the floor in a cluster that has been below it for a while. Each attempt comes from another host.
+    fn activate_rules(&mut self) {
+        self.operator.below_floor_seen += u64::from(self.checker.is_below_floor());
+        let seen = self.operator.below_floor_seen;
+        if seen >= LOOKS_BELOW_FLOOR && self.checker.is_below_floor() {
+            let command = AdminCommand::of(&RulesVersion { rules: Rules::FLOOR, reserved: [0; 4] });
+            self.send_instruction(
+                seen as usize % self.hosts.len(),
+                ACTIVATION,
+                OperatorRequest::Command(command),
+            );
         }
     }
 

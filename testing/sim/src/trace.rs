@@ -160,6 +160,8 @@ pub const OF_OVERLOADS: &[(&str, &str)] =
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("gateway ended at a closure", ""),
     ("epoch begun in a closed cluster", ""),
+    ("epoch begun below the floor", ""),
+    ("step of the calendar", ""),
     ("voter removed", ""),
     ("records set aside after an accepted loss", ""),
     ("committed frames set aside, and reported", ""),

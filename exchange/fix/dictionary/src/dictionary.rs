@@ -173,12 +173,6 @@ impl Dictionary {
         self.rule_index(msg_type).is_some()
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `supports`")]
-    pub fn hears(&self, msg_type: &[u8]) -> bool {
-        self.supports(msg_type)
-    }
-
     fn rule_index(&self, msg_type: &[u8]) -> Option<usize> {
         // Compare bytewise: message types have only one or two bytes, so calling `memcmp` would be slower.
         self.heard.iter().position(|rule| rule.msg_type.as_bytes().iter().eq(msg_type))

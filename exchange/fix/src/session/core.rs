@@ -88,9 +88,6 @@ pub(super) struct Core<O> {
     pub(super) confirm_below: u64,
     pub(super) gap: Gap,
     pub(super) outbox: O,
-    /// The inbound sequence number that was expected when this process took the session over from another.
-    /// `request_resend` sets it to 0, so that it has an effect only once per takeover.
-    pub(super) takeover_next_in: u64,
     /// The first number that this process has sent. Messages below it were sent by another process, before
     /// the session was taken over.
     pub(super) first_own_seq: u64,

@@ -1,7 +1,7 @@
 //! Sequence gap recovery in both directions: requesting missing messages from the peer, and serving its
 //! ResendRequests.
 
-use super::core::{Core, MAX_SEQ_NUM, MessageOutcome, ResendRange, State};
+use super::core::{Core, MAX_SEQ_NUM, MessageOutcome, ResendRange};
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::tags::{self, msg_type};
@@ -160,22 +160,6 @@ impl<O: Outbox> Core<O> {
         if let Some(requested) = &mut self.gap.requested {
             requested.at = self.now;
         }
-    }
-
-    /// After this process has taken the session over from another, asks the peer to resend the last `count`
-    /// messages that the other process received. Messages received since then are not processed again.
-    pub(super) fn request_resend(&mut self, count: u64) {
-        let first = std::mem::take(&mut self.takeover_next_in);
-        let (from, most) = (first.saturating_sub(count).max(1), self.config.max_queued_messages);
-        let received = first..self.next_in;
-        if self.state != State::Active || from >= first || received.end - received.start > most as u64 / 2 {
-            return;
-        }
-        received.for_each(|seq| self.gap.mark_handled(seq, most));
-        self.next_in = from;
-        let through = self.gap.requested.map_or(first - 1, |requested| requested.through);
-        self.gap.requested = Some(PendingResendRequest { through, at: self.now });
-        self.send_resend_request();
     }
 
     /// Serves the peer's ResendRequest immediately, even if it arrived out of sequence. Only then do we

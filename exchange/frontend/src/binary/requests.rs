@@ -145,7 +145,7 @@ impl RequestReader<'_> {
                 self.attach(&named, &replace.terms, Purpose::Replace)?;
                 let mut request =
                     self.replace(replace.terms, replace.order_id, &replace.original_id, &replace.request_id)?;
-                if let (Request::Replace(command), true) = (&mut request, self.rules.keeps_unnamed_terms()) {
+                if let Request::Replace(command) = &mut request {
                     named.mark_unnamed(&mut command.terms);
                 }
                 request
@@ -184,7 +184,7 @@ impl RequestReader<'_> {
                     cl_ord_id,
                 })
             }
-            ClientMessage::IdempotentMassCancel(cancel) if self.rules.remembers_mass_cancels() => {
+            ClientMessage::IdempotentMassCancel(cancel) => {
                 let instrument = cancel.instrument;
                 self.attached.add(&IdempotentCancel(instrument));
                 Request::MassCancel(MassCancel {
@@ -201,39 +201,19 @@ impl RequestReader<'_> {
                     cl_ord_id: self.id("requestId", &cancel.request_id)?,
                 })
             }
-            ClientMessage::IdempotentMassCancel(_) => {
-                return Err(
-                    "this message begins with rules 9: an operator activates them with `lockstep rules 9`"
-                        .into(),
-                );
-            }
             ClientMessage::MassQuote(quote) if quote.action == QuoteAction::Protect => {
                 return Err("the action Protect is that of a QuoteProtection: send that message".into());
             }
             ClientMessage::MassQuote(quote) => self.mass_quote(quote)?,
-            ClientMessage::QuoteProtection(protection) if self.rules.protects_quantities() => {
-                self.protection(protection)?
-            }
-            ClientMessage::AccountRequest(query) if self.rules.reports_holdings() => {
+            ClientMessage::QuoteProtection(protection) => self.protection(protection)?,
+            ClientMessage::AccountRequest(query) => {
                 self.holdings(InstrumentId(0), query.account, query.first_entry, &query.request_id)?
             }
-            ClientMessage::PositionsRequest(query) if self.rules.has_contracts() => {
+            ClientMessage::PositionsRequest(query) => {
                 self.holdings(InstrumentId::ALL, query.account, query.first_entry, &query.request_id)?
-            }
-            ClientMessage::PositionsRequest(_) => {
-                return Err(
-                    "this message begins with rules 10: an operator activates them with `lockstep rules 10`"
-                        .into(),
-                );
             }
             ClientMessage::ContractsRequest(request) => {
                 Request::Definitions(DefinitionsRequest::Contracts(request.first_instrument))
-            }
-            ClientMessage::QuoteProtection(_) | ClientMessage::AccountRequest(_) => {
-                return Err(
-                    "this message begins with rules 7: an operator activates them with `lockstep rules 7`"
-                        .into(),
-                );
             }
             ClientMessage::OrderStatusRequest(query) => Request::Status(StatusRequest {
                 session,
@@ -314,11 +294,6 @@ impl RequestReader<'_> {
     }
 
     fn dated(&mut self, dated: &DatedRequest) -> Result<Request, Invalid> {
-        if !self.rules.rejects_late_retries() {
-            return Err(
-                "this message begins with rules 8: an operator activates them with `lockstep rules 8`".into(),
-            );
-        }
         let request = RequestReader { attached: self.attached, ..*self }.read(&enclosed_request(dated)?)?;
         self.attached.add(&FirstAttempt(dated.first_attempt));
         Ok(request)
@@ -486,9 +461,6 @@ impl RequestReader<'_> {
             },
             _ => error.to_string().into(),
         })?;
-        if let Some(why) = operations.too_new_for(self.rules) {
-            return Err(why.into());
-        }
         let command = LedgerBatch { session: self.session, client_seq: CLIENT_SEQ, token };
         let request = BatchRequest::attach(command, ClOrdId::default(), operations, self.attached);
         if self.compact_events && request.operations > 1 {

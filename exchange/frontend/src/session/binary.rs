@@ -11,7 +11,7 @@ use crate::session::{ClientSessions, Out, SessionOutput};
 use sbe::ClientMessage;
 use sbe::session::Logon;
 use wire::keys::TokenHash;
-use wire::{Nanos, Rules, SessionId};
+use wire::{Nanos, SessionId};
 
 pub(crate) struct BinarySession {
     /// The current connection, if it uses the binary protocol.
@@ -79,23 +79,14 @@ impl ClientSessions {
     }
 
     fn handle_binary_logon(&mut self, now: Nanos, index: usize, logon: &Logon, out: Out<'_>) {
-        let (client, rules) = (&mut self.clients[index], self.exchange.instruments.rules);
+        let client = &mut self.clients[index];
         client.binary.token = TokenHash::of_proof(&logon.token_proof);
         let (min_secs, max_secs) = self.config.heartbeat_limits_secs;
         match requests::read_logon(logon, min_secs, max_secs, client.core.cancel_on_disconnect) {
-            Ok(_) if self.exchange.is_open && !rules.has_attachments() => {
-                let rules = Rules::ATTACHMENTS_SINCE;
-                let text = format!(
-                    "the binary protocol begins with rules {rules}: an operator activates them with `lockstep rules {rules}`"
-                );
-                client.reject_logon(now, &text);
-            }
             Ok(cancel) => {
-                // A binary logon normally leaves the session's FIX sequence numbers alone. It resets them
-                // under older rules versions, and when the report numbers are used up, because those can only
-                // be reset together with the FIX numbers.
-                let resets =
-                    !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
+                // A binary logon leaves the session's FIX sequence numbers alone, unless the report numbers are
+                // used up, because those can only be reset together with the FIX numbers.
+                let resets = client.core.delivery.latest() >= self.config.max_report;
                 self.request_logon(now, index, CLIENT_SEQ.into(), resets, cancel, out);
             }
             Err(text) => client.reject_logon(now, &text),

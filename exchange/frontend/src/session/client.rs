@@ -13,7 +13,7 @@ use fix::session::Counters;
 use frontend::CommandSender;
 use sbe::session::RejectCode;
 use std::fmt;
-use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq, Rules};
+use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq};
 
 /// The most bytes of FIX reports to queue for a client before writing to its socket. Without this limit, the
 /// thousands of fills of one order would all get their SendingTime before the socket is found to be full. Further
@@ -106,7 +106,7 @@ impl ClientSession {
 
     /// Accepts the client's Logon and starts delivering reports. `opened` is the report number of the event
     /// that confirmed the logon.
-    pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq, rules: Rules) {
+    pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq) {
         let delivery = &mut self.core.delivery;
         let is_accepted = match &mut self.binary.connection {
             Some(binary) => {
@@ -123,7 +123,7 @@ impl ClientSession {
         }
         if self.is_logged_on() {
             self.core.begin(now);
-            self.begin_receipts(now, rules);
+            self.begin_receipts(now);
         }
     }
 

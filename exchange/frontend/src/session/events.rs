@@ -321,7 +321,7 @@ impl ClientSessions {
                 && client.core.ownership.queued_logon.is_none()
                 && client.core.ownership.logon_requested_at.take().is_some()
             {
-                client.accept_logon(now, report, self.exchange.instruments.rules);
+                client.accept_logon(now, report);
                 self.work.enqueue(index);
             }
         } else if client.core.ownership.is_owned {

@@ -91,12 +91,7 @@ impl ClientSessions {
             let ids = if now < *until && self.used_ids.must_wait(request) {
                 RequestIds::Loading
             } else {
-                self.used_ids.check(
-                    request,
-                    self.exchange.instruments.rules,
-                    &self.exchange.accounts,
-                    &mut client.core.attached,
-                )
+                self.used_ids.check(request, &self.exchange.accounts, &mut client.core.attached)
             };
             if ids == RequestIds::Loading && now < *until {
                 self.work.held.add(index, now.saturating_add(RETRY_INTERVAL));

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use wire::attachment::Renumber;
 use wire::command::{BeginNumbers, CancelOnDisconnect, ResetSeqNums, SequenceNumberRequest, SessionLogon};
 use wire::keys::{LogonToken, TokenHash};
-use wire::{CommandBody, Nanos, NodeId};
+use wire::{Nanos, NodeId};
 
 /// How long to wait for the exchange to sequence a logon before rejecting it.
 pub(super) const LOGON_TIMEOUT: Nanos = Nanos(5_000_000_000);
@@ -263,6 +263,9 @@ impl ClientSessions {
             "the exchange is not reachable yet; try again in a moment"
         } else if !self.exchange.is_open {
             "the gateway is still catching up with the exchange; try again in a moment"
+        } else if !self.rules().serves_clients() {
+            // Because no client logs on below the floor, no request needs to be checked against older rules.
+            return Some(Lasting(cluster::closure::EXCHANGE_BELOW_FLOOR.to_owned()));
         } else if is_mismatched {
             let text = "this session is not configured as the exchange's log knows it: its operator has to fix that, and its gateway's log says how";
             return Some(Lasting(text.to_owned()));
@@ -333,9 +336,7 @@ impl ClientSessions {
                 if is_binary && client.binary.token != TokenHash::NONE {
                     self.commands.attached.add(&LogonToken(client.binary.token));
                 }
-                if client.core.delivery.latest() >= self.config.max_report
-                    && self.exchange.instruments.rules.has_attachments()
-                {
+                if client.core.delivery.latest() >= self.config.max_report {
                     self.commands.attached.add(&Renumber(1));
                 }
                 let is_sent = self.commands.try_send(now, &logon, out);
@@ -369,15 +370,6 @@ impl ClientSessions {
     fn begin_numbers(&self, now: Nanos, index: usize, client_seq: u32) -> Option<BeginNumbers> {
         let client = &self.clients[index];
         let since = client.core.schedule.last_reset(now, self.exchange.day_began)?;
-        if self.exchange.instruments.rules < <BeginNumbers as CommandBody>::KIND.since() {
-            if client_seq == 1 {
-                tracing::warn!(
-                    client = client.core.comp_id,
-                    "the numbers of this session cannot begin with its day under the rules that are active: `lockstep rules 2` makes it so"
-                );
-            }
-            return None;
-        }
         Some(BeginNumbers { session: client.core.id, client_seq, since })
     }
 

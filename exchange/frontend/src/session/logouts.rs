@@ -25,7 +25,7 @@ const RESPONSE_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 /// Why a client is logged out at [`wire::ReportSeq::LIMIT`].
 pub(super) const REPORT_NUMBERS_EXHAUSTED: &str = "this session has used up its report numbers: log on again, in FIX with ResetSeqNumFlag(141)=Y, \
-                                          and from rules 6 on they begin at 1";
+                                          and they begin at 1";
 
 impl ClientSessions {
     /// Logs a client out before its report numbers overflow in the engines. Waits until all reports are

@@ -1,14 +1,13 @@
 //! Requests that say when they were first attempted.
 
 use super::{Peer, executions, order, reject, start};
-use crate::harness::Harness;
 use crate::poss_dup::end_day;
 use sbe::GatewayMessage::RequestRejected;
 use sbe::Message;
 use sbe::orders::DatedRequest;
+use wire::Nanos;
 use wire::event::RejectReason;
 use wire::terms::Side;
-use wire::{Nanos, Rules};
 
 fn dated(first_attempt: Nanos, request: &impl Message) -> DatedRequest {
     let mut encoded = Vec::new();
@@ -31,12 +30,10 @@ fn the_engine_rejects_a_retry_after_the_end_of_the_day_and_the_id_can_be_used_an
 }
 
 #[test]
-fn a_dated_request_needs_rules_8_and_exactly_one_request_about_orders() {
-    let mut harness = Harness::under(Rules(7));
+fn a_dated_request_needs_exactly_one_request_about_orders() {
+    let mut harness = start();
     let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT2");
     let valid = dated(Nanos(0), &order("a", Side::Buy, 10, 100));
-    assert!(reject(&peer.ask(&mut harness, &valid)).text.ends_with(b"`lockstep rules 8`"));
-    harness.activate(Rules(8));
     let with = |bytes: &[u8]| DatedRequest { encoded_request: bytes.into(), ..valid };
     let bytes = &*valid.encoded_request;
     for invalid in

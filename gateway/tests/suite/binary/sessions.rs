@@ -16,7 +16,7 @@ use wire::{EventData, EventKind, SessionId};
 fn a_logon_that_cannot_be_accepted_says_why() {
     let mut harness = Harness::under(wire::Rules(5));
     let (peer, answers) = Peer::connect(&mut harness, 0, &logon("CLIENT1"));
-    assert!(logout_text(&answers).contains("`lockstep rules 6`") && harness.is_closed(peer.0));
+    assert!(logout_text(&answers).contains("`lockstep rules 10`") && harness.is_closed(peer.0));
     let mut harness = start();
     let (_, answers) = Peer::connect(&mut harness, 0, &Logon { heartbeat_seconds: 1, ..logon("CLIENT1") });
     assert_eq!(logout_text(&answers), "heartbeatSeconds must be 5 to 60");
@@ -147,19 +147,6 @@ fn change_protocols(gateway: usize) {
     harness.expect_message(0, "35=A|34=4");
     harness.expect_message(0, "11=by-fix|150=F|14=5");
     harness.expect_nothing(0);
-}
-
-#[test]
-fn under_rules_6_a_binary_logon_resets_the_numbers_of_fix() {
-    let mut harness = Harness::under(wire::Rules(6));
-    harness.log_on([0]);
-    harness.log_out(0);
-    harness.settle();
-    Peer::log_on(&mut harness, 0, "CLIENT1").0.ask(&mut harness, &Logout::default());
-    harness.begin_client_day(0);
-    harness.connect(0, 0);
-    harness.settle();
-    harness.expect_message(0, "35=A|34=1");
 }
 
 #[test]

@@ -74,7 +74,7 @@ impl From<StatusName> for AccountStatus {
 /// The arguments of `lockstep account`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AccountArgs {
-    /// The account's name (rules 6), or its number (`number` in `GET /v1/wallet/accounts/NAME`).
+    /// The account's name, or its number (`number` in `GET /v1/wallet/accounts/NAME`).
     account: Account,
     /// Its status from then on.
     #[arg(value_enum)]
@@ -95,7 +95,7 @@ impl ToCommands for AccountArgs {
 /// The arguments of `lockstep move-account`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct MoveAccountArgs {
-    /// The account's name (rules 6), or its number (`number` in `GET /v1/wallet/accounts/NAME`).
+    /// The account's name, or its number (`number` in `GET /v1/wallet/accounts/NAME`).
     account: Account,
     /// The destination cluster, where the account's owner must have opened an account of the same name.
     cluster: String,

@@ -6,7 +6,7 @@ use super::limits::RaiseLimitArgs;
 use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
 use std::io::Write;
-use wire::{AnyCommand, Command, ExtraCommand, ExtraCommandKind, Nanos, Rules};
+use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
 
 /// How long to collect status reports before checking which rules versions the nodes support. Each node
 /// reports that at least once a second.
@@ -32,7 +32,7 @@ pub(super) fn check(
         }
     }
     let rules = needed.max(activated);
-    if rules > Rules(1) {
+    if rules > Rules(1) || needs_all_reports {
         let until = client.monitor.now().saturating_add(STATUS_TIME);
         let is_enough =
             |client: &InstructionClient| !needs_all_reports && client.active_rules() >= Some(needed);
@@ -43,45 +43,26 @@ pub(super) fn check(
             client.check_nodes(rules, out)?;
         }
         if let Some(active) = client.active_rules().filter(|active| *active < needed) {
+            let needed = needed.max(Rules::FLOOR);
             bail!(
                 "this needs rules {needed}, and the cluster runs rules {active}. Nothing was changed: run `lockstep rules {needed}` first"
             );
         }
     }
-    if commands.iter().any(|order| order.kind == ExtraCommandKind::ListContract as u8) {
-        check_followers(client, needed, out)?;
-    }
     commands.iter().try_for_each(|order| check_command(order, client))
-}
-
-/// Fails if a running node is too old for contracts. Active rules do not prove that none is, because a node that only
-/// follows the events can run on until the first one that it does not know.
-fn check_followers(client: &mut InstructionClient, rules: Rules, out: &mut impl Write) -> anyhow::Result<()> {
-    let until = client.monitor.now().saturating_add(STATUS_TIME);
-    let unknown =
-        |client: &InstructionClient| client.monitor.board.without_rules(rules, client.monitor.now());
-    while client.monitor.now() < until && unknown(client) != Default::default() {
-        client.receive("the nodes to say which rules they know", &mut |_| {})?;
-    }
-    let (old, silent) = unknown(client);
-    ensure!(
-        old.is_empty(),
-        "some nodes are too old for contracts, and would stop at the first: {}. Nothing was changed: upgrade these nodes first",
-        old.join("; ")
-    );
-    if !silent.is_empty() {
-        writeln!(
-            out,
-            "No report from: {}. Start them with a release that knows rules {rules}.",
-            silent.join(", ")
-        )?;
-    }
-    Ok(())
 }
 
 /// Runs the command-specific checks that depend on the nodes' status reports.
 fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
     match order.any_command()? {
+        AnyCommand::Base(Command::RulesVersion(body)) => {
+            let active = client.active_rules().unwrap_or(body.rules);
+            ensure!(
+                { body.rules } >= active,
+                "rules {active} are active, and cannot be lowered. Nothing was changed"
+            );
+            Ok(())
+        }
         AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),
         AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
             let board = &client.monitor.board;

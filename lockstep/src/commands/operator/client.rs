@@ -3,30 +3,18 @@
 use super::listed::Listed;
 use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
 use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
-use node::{Configuration, Supplement};
+use node::Configuration;
 use std::io::Write;
 use wire::contracts::{ContractEvent, ContractState};
 use wire::customers::Receipt;
 use wire::event::CancelReason;
-use wire::{AnyCommand, Command, Event, EventData, ExtraCommand, ExtraCommandKind, Frame, Nanos, Rules};
-
-/// How long to wait for the active rules version, which engines report about twice a second.
-const RULES_TIMEOUT: Nanos = Nanos::SECOND;
+use wire::{AnyCommand, Command, Event, EventData, ExtraCommand, ExtraCommandKind, Frame, Rules};
 
 /// The exchange-specific extensions of `InstructionClient`.
 pub(super) trait ExchangeClient {
     /// Adds the instruments, contracts and currencies that were listed at run time to the loaded configuration. Returns
     /// false if no logger responds.
     fn add_listed(&mut self) -> bool;
-
-    /// Attaches a receipt with the operator's name and reason if the command's body has no field for them,
-    /// for the audit trail. A command handed over to a second operator always gets a receipt, so that it can
-    /// carry the approval.
-    fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand>;
-
-    /// The hot engine's supplement (the extra status report with, for example, its rules version), or `None`
-    /// until one has arrived.
-    fn hot_supplement(&self) -> Option<&Supplement>;
 
     /// The cluster's active rules version, or `None` until the hot engine has reported it.
     fn active_rules(&self) -> Option<Rules>;
@@ -40,36 +28,8 @@ impl ExchangeClient for InstructionClient {
         Listed::add_to(&mut self.monitor.configuration).is_ok()
     }
 
-    fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
-        use wire::ExtraCommandKind::{CreateKey, RevokeKey, TrustSession};
-        if command.opening().is_some() {
-            // It names its operator, and has no event of its own that could return a receipt.
-            return Ok(command);
-        }
-        // Commands about API keys always get a receipt. Their bodies name the operator, but the events that
-        // they produce do not.
-        let is_about_keys = [CreateKey as u8, RevokeKey as u8, TrustSession as u8].contains(&command.kind);
-        if command.any_command()?.act().is_some() && !is_about_keys && identity.hand_over.is_none() {
-            return Ok(command);
-        }
-        let until = self.monitor.now().saturating_add(RULES_TIMEOUT);
-        while self.active_rules().is_none() && self.monitor.now() < until {
-            self.monitor.poll(&mut |_, _| {})?;
-        }
-        let receipt = Receipt { id: rand::random(), act: identity.act() };
-        Ok(if self.active_rules().is_some_and(Rules::has_attachments) {
-            command.with_value(&receipt)
-        } else {
-            command
-        })
-    }
-
-    fn hot_supplement(&self) -> Option<&Supplement> {
-        super::limits::hot_engine(&self.monitor.board, self.configuration())
-    }
-
     fn active_rules(&self) -> Option<Rules> {
-        self.hot_supplement()?.active_rules
+        super::limits::hot_engine(&self.monitor.board, self.configuration())?.active_rules
     }
 
     fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()> {
@@ -143,6 +103,23 @@ impl ExchangeClient for InstructionClient {
         }
         Ok(())
     }
+}
+
+/// Attaches a receipt with the operator's name and reason if the command's body has no field for them, for the audit
+/// trail. A command handed over to a second operator always gets a receipt, so that it can carry the approval.
+pub(super) fn with_operator(command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
+    use wire::ExtraCommandKind::{CreateKey, RevokeKey, TrustSession};
+    if command.opening().is_some() {
+        // It names its operator, and has no event of its own that could return a receipt.
+        return Ok(command);
+    }
+    // Commands about API keys always get a receipt. Their bodies name the operator, but the events that
+    // they produce do not.
+    let is_about_keys = [CreateKey as u8, RevokeKey as u8, TrustSession as u8].contains(&command.kind);
+    if command.any_command()?.act().is_some() && !is_about_keys && identity.hand_over.is_none() {
+        return Ok(command);
+    }
+    Ok(command.with_value(&Receipt { id: rand::random(), act: identity.act() }))
 }
 
 /// `lockstep approve`.

@@ -61,7 +61,7 @@ pub(crate) enum ExchangeCommand {
     Account(WithIdentity<AccountArgs>),
     /// Moves a ledger account to another cluster, and shows what remains in this one. Safe to repeat.
     MoveAccount(WithIdentity<MoveAccountArgs>),
-    /// Releases a hold that a customer placed (rules 8). Holds of services and money in transit cannot be
+    /// Releases a hold that a customer placed. Holds of services and money in transit cannot be
     /// voided.
     VoidHold(WithIdentity<VoidHoldArgs>),
     /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not
@@ -143,7 +143,7 @@ impl ExchangeCommand {
             Self::Market(args) => args.run(),
             Self::Contract(command) => command.run(),
             Self::FeeTier(args) => args.run(),
-            Self::PayFees(args) => args.submit(TransferArgs::fee_payment),
+            Self::PayFees(args) => args.submit(|what, client, identity| what.fee_payment(client, identity)),
             Self::Define(args) => args.run(),
             Self::ResetSession(args) => args.run(),
             Self::EndDay(args) => args.run(),
@@ -207,7 +207,7 @@ impl<T: clap::Args> WithIdentity<T> {
         identity.confirm("Send this?")?;
         let mut requests = Vec::new();
         for order in commands {
-            requests.push(OperatorRequest::Command(client.with_operator(order, identity)?));
+            requests.push(OperatorRequest::Command(super::client::with_operator(order, identity)?));
         }
         let signed = identity.sign_parts(&mut client.monitor, requests)?;
         send_parts(&mut client, &signed, |client, signed| client.send_command(signed, &mut out))
@@ -293,7 +293,7 @@ pub(crate) struct PhaseArgs {
     /// The phase.
     #[arg(value_enum)]
     phase: PhaseName,
-    /// Leave halted instruments halted (rules 7). Without it, their halts are lifted.
+    /// Leave halted instruments halted. Without it, their halts are lifted.
     #[arg(long)]
     keep_halts: bool,
     #[command(flatten)]

@@ -85,7 +85,7 @@ impl ListArgs {
         client: &mut InstructionClient,
         identity: &Identity,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        let listed = Listed::add_to(&mut client.monitor.configuration)?;
+        Listed::add_to(&mut client.monitor.configuration)?;
         let (configuration, symbol) = (client.configuration(), self.symbol);
         ensure!(
             !configuration
@@ -124,13 +124,6 @@ impl ListArgs {
         let fees = Fees { maker: self.maker_fee_ppm, taker: self.taker_fee_ppm };
         if fees != Fees::default() {
             attached.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
-        }
-        if !listed.has_contracts() {
-            writeln!(
-                stdout(),
-                "warning: programs that follow the events with a library of release 0.5.0 or earlier stop at the first contract: upgrade \
-                 them first"
-            )?;
         }
         Ok(vec![AdminCommand::of_extra(&listing).with(attached.get())])
     }

@@ -47,10 +47,6 @@ impl Listed {
         }
     }
 
-    pub(super) fn has_contracts(&self) -> bool {
-        !self.contracts.is_empty()
-    }
-
     pub(super) fn contract(&self, symbol: Symbol) -> anyhow::Result<&ListedContract> {
         let missing =
             || format!("SYMBOL: there is no contract {symbol}: `lockstep contract show` shows them");

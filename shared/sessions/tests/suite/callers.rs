@@ -165,8 +165,10 @@ fn only_its_own_password_or_certificate_identifies_a_caller() {
 }
 
 #[test]
-fn a_logon_needs_the_activation_and_a_name_alone_proves_nothing() {
+fn a_client_needs_the_activation_and_a_name_alone_proves_nothing() {
     let mut cluster = Secured::unactivated(None);
+    cluster.connect();
+    assert!(cluster.handle(ClientEvent::Received(b"anything")).ends_with(b"an operator runs `activate`"));
     assert_eq!(cluster.try_logon("ann", b"", Some("ann")), Kind::Error);
     cluster.log.activate_revision();
     cluster.deliver();

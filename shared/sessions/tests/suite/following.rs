@@ -47,6 +47,8 @@ impl Cluster {
             removed: 0,
             transmitted: Vec::new(),
         };
+        cluster.log.activate_revision();
+        cluster.journal.extend(cluster.log.replica.events().map(with_checksum));
         cluster.step(|gateway, out| gateway.commands_mut().begin(NOW, Incarnation(1), out).unwrap());
         cluster.publish("kept", 3);
         cluster.deliver();

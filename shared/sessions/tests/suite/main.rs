@@ -305,6 +305,10 @@ proptest! {
     #[test]
     fn whatever_a_peer_sends_becomes_valid_commands_that_are_all_answered(stream in any_stream(), piece in 1..80_usize) {
         let (mut log, mut gateway, now) = (Log::new(), ServiceFrontend::new(NodeId(5), 64), Nanos(1));
+        log.activate_revision();
+        for event in log.replica.events() {
+            gateway.handle_event(now, &Event::read_verified(event).unwrap()).unwrap();
+        }
         let mut cycle = |step: &mut dyn FnMut(&mut ServiceFrontend, frontend::Out<'_>)| {
             let mut commands = Vec::new();
             step(&mut gateway, &mut |output| {

@@ -422,11 +422,15 @@ impl Client {
                     }
                     if why != DisconnectReason::LogoutComplete {
                         self.failures += 1;
-                        self.reset_next_logon = self.history_lost;
+                        self.reset_next_logon |= self.history_lost;
                     }
                     self.schedule_reconnect(now);
                 }
-                Output::LoggedOut { .. } | Output::LogonRequested(_) | Output::RecallRequested { .. } => {}
+                // Only the gateway that refused a Logon knows that its Logout took a sequence number.
+                Output::LoggedOut { text } => {
+                    self.reset_next_logon |= text == Some(cluster::closure::EXCHANGE_BELOW_FLOOR.as_bytes());
+                }
+                Output::LogonRequested(_) | Output::RecallRequested { .. } => {}
             }
         }
     }

@@ -5,11 +5,14 @@ use crate::faults::{InjectedFault, PlannedFault};
 use crate::plan::{Plan, Subject, configuration_text};
 use crate::random::Random;
 use cluster::Role;
+use cluster::{AdminCommand, Schema};
 use node::Configuration;
 use node::configuration::Durability;
+use std::fmt;
 use std::fmt::Write;
 use std::path::Path;
 use wire::Nanos;
+use wire::{Event, Frame, FrameError, Rules};
 
 /// Seeds the cluster and the faults of a plan with market makers.
 const MAKER_SEED: u64 = 0x6D61_6B65_7273_0000;
@@ -19,7 +22,54 @@ const OVERLOAD_SEED: u64 = 0x6772_6565_6479_0000;
 
 const EXCHANGE: Subject = Subject { schema: &exchange_schema::ExchangeSchema, sections: market_text };
 
+/// The exchange, with sequencers that begin a new log under the last rules below the floor.
+#[derive(Debug)]
+struct OldRules;
+
+impl Schema for OldRules {
+    fn name(&self) -> Option<&'static str> {
+        None
+    }
+
+    fn newest_rules(&self) -> Rules {
+        Rules(Rules::FLOOR.0 - 1)
+    }
+
+    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
+        EXCHANGE.schema.check_request(frame)
+    }
+
+    fn required_rules(&self, command: &AdminCommand) -> Option<Rules> {
+        EXCHANGE.schema.required_rules(command)
+    }
+
+    fn describe_command(&self, to: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
+        EXCHANGE.schema.describe_command(to, frame)
+    }
+
+    fn describe_event(&self, to: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
+        EXCHANGE.schema.describe_event(to, event)
+    }
+}
+
 impl Plan {
+    /// The plan of a seed whose log begins below the floor of the rules. The market opens one second into the run,
+    /// which is before the operator activates the newest rules.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_old_rules(seed: u64) -> Self {
+        let calendar = r#"
+[calendar]
+zone = "UTC"
+weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
+open = "08:00:01"
+close = "09:00:00"
+"#;
+        Self::with_text(Subject { schema: &OldRules, ..EXCHANGE }, seed, |text| text + calendar)
+    }
+
     /// The plan of a seed with wrong clocks and bit rot, in the middle of a trading day.
     ///
     /// # Panics

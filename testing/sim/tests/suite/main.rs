@@ -13,6 +13,7 @@ mod disk;
 mod divergence;
 mod failover;
 mod false_alarms;
+mod floor;
 mod forgotten_ids;
 mod host_faults;
 mod large_commands;

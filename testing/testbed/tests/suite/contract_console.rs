@@ -53,7 +53,6 @@ fn one_operator_lists_and_ends_a_contract_and_two_settle_it_after_a_failover() {
     }
     assert_has(&ben.fails(&config, &listing("AMZN", &[])), "the instrument AMZN has it");
     let listed = ben.succeeds(&config, &listing("RAIN", &[]));
-    assert_has(&listed, "release 0.5.0 or earlier stop at the first contract");
     assert_has(&listed, "Done: list the contract RAIN, which pays up to 1.00 USD");
     assert_has(&ben.fails(&config, &listing("RAIN", &[])), "SYMBOL is in use");
 

@@ -42,8 +42,7 @@ use dialect::{Dialect, ReportKind};
 pub(crate) use positions::report_positions;
 pub(crate) use reference_data::{answer, max_response_messages, report_phase};
 pub(crate) use rejections::{
-    GatewayReportId, reject_cancel, reject_mass_cancel, reject_order, reject_query, rejected_order,
-    rejected_replace,
+    GatewayReportId, reject_mass_cancel, reject_order, reject_query, rejected_order,
 };
 
 /// Symbol (55) of a report without an instrument.

@@ -3,14 +3,11 @@
 
 use super::{Dialect, ReportKind, codes, order_id, short_sale, write_route};
 use crate::exchange::reference_data::Instruments;
-use crate::fix::requests::{
-    RejectedCancel, RejectedMassCancel, RejectedOrder, RejectedQuery, RejectionReason,
-};
+use crate::fix::requests::{RejectedMassCancel, RejectedOrder, RejectedQuery, RejectionReason};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal};
 use std::borrow::Cow;
-use wire::command::{NewOrder, ReplaceOrder};
-use wire::event::ResponseTo;
+use wire::command::NewOrder;
 use wire::{Attachments, Nanos, OrderId};
 
 /// Sends the ExecutionReport (8) for an order that the gateway itself rejects. There is no event to take the
@@ -50,27 +47,6 @@ pub(super) fn write_quantities(f: &mut Fields<'_>, rejected: &RejectedOrder) {
     f.u64(tags::LEAVES_QTY, 0);
     f.u64(tags::CUM_QTY, 0);
     f.u64(tags::AVG_PX, 0);
-}
-
-/// Answers a rejected cancel or replace.
-pub(crate) fn reject_cancel<O: Outbox>(
-    fix: &mut Session<O>,
-    now: Nanos,
-    rejected: &RejectedCancel,
-    attached: Attachments<'_>,
-) {
-    let dialect = Dialect::of(fix);
-    fix.send(now, msg_type::ORDER_CANCEL_REJECT, |f| {
-        write_route(f, attached);
-        order_id(f, OrderId(0));
-        f.bytes(tags::CL_ORD_ID, attached.string_of(rejected.cl_ord_id).as_bytes());
-        f.bytes(tags::ORIG_CL_ORD_ID, attached.string_of(rejected.orig_cl_ord_id).as_bytes());
-        f.char(tags::ORD_STATUS, '8');
-        f.timestamp(tags::TRANSACT_TIME, now);
-        f.char(tags::CXL_REJ_RESPONSE_TO, codes::response_to(rejected.response_to));
-        f.u64(tags::CXL_REJ_REASON, dialect.cxl_rej_reason(rejected.reason.to_reject_reason()));
-        f.str(tags::TEXT, &rejected.text);
-    });
 }
 
 /// Answers a rejected mass cancel.
@@ -147,16 +123,5 @@ pub(crate) fn rejected_order(
         qty,
         reason,
         text,
-    }
-}
-
-/// The rejection of a replace that cannot be accepted now.
-pub(crate) fn rejected_replace(replace: &ReplaceOrder, text: &str) -> RejectedCancel {
-    RejectedCancel {
-        cl_ord_id: replace.cl_ord_id,
-        orig_cl_ord_id: replace.orig_cl_ord_id,
-        response_to: ResponseTo::Replace,
-        reason: RejectionReason::Temporary,
-        text: text.to_owned(),
     }
 }

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use super::*;
-use crate::fix::requests::{RejectedCancel, RejectedMassCancel, RejectedOrder, RejectionReason};
+use crate::fix::requests::{RejectedMassCancel, RejectedOrder, RejectionReason};
 use fix::reject_texts::reject_reason;
 use fix::{Config, FieldTable, MemoryOutbox, Output, Scan, Version, scan};
 use wire::command::{MassScope, Side, TimeInForce};
@@ -248,16 +248,6 @@ fn every_reject_reason_has_a_code_of_the_version() {
                     request: name("c"),
                     orig_cl_ord_id: name("mine"),
                 });
-                let (cl_ord_id, orig_cl_ord_id) = (name("c"), name("mine"));
-                let rejected = RejectedCancel {
-                    cl_ord_id,
-                    orig_cl_ord_id,
-                    response_to,
-                    reason: RejectionReason::Invalid(reason),
-                    text: "no".to_owned(),
-                };
-                reject_cancel(&mut session.fix, NOW, &rejected, wire::Attachments::NONE);
-                session.take_messages();
             }
             let rejected = RejectedOrder {
                 cl_ord_id: name("x"),

@@ -1,6 +1,5 @@
 //! Extracts the request fields that are sent as attachments to a command: those that reports echo, and a few
 //! instructions. Because they pass through the log, any gateway can echo them without storing orders.
-//! Attachments require rules version 6.
 
 use super::Rejection;
 use fix::{Fields, Message, Version, session, tags};

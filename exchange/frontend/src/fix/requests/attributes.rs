@@ -4,11 +4,11 @@ use super::OrderProblem;
 use super::order::{NumberError, NumberField, NumberReader};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, tags};
+use wire::AttachmentBuffer;
 use wire::attributes::{self, Attribute, OrderAttributes, Purpose, ValueType};
 use wire::command::Terms;
 use wire::event::RejectReason;
 use wire::stops::Unnamed;
-use wire::{AttachmentBuffer, Rules};
 
 fn has_any(message: &Message<'_>, attributes: [&Attribute; 2]) -> bool {
     attributes.iter().filter_map(|attribute| attribute.fix).any(|(tag, _)| message.get(tag).is_some())
@@ -23,13 +23,8 @@ pub(super) fn has_condition(message: &Message<'_>) -> bool {
     is_trailing(message) || has_any(message, [attributes::STOP_LOSS_PRICE, attributes::STOP_LOSS_LIMIT])
 }
 
-fn is_replace(message: &Message<'_>) -> bool {
+pub(super) fn is_replace(message: &Message<'_>) -> bool {
     message.msg_type() == b"G"
-}
-
-/// Whether this is a replace, for which the engine fills in the order's own terms where it names none.
-pub(super) fn keeps_unnamed(message: &Message<'_>, rules: Rules) -> bool {
-    is_replace(message) && rules.keeps_unnamed_terms()
 }
 
 /// Marks the terms whose tags a replace lacks, and the attributes that are not among `named`.

@@ -8,7 +8,7 @@ use super::Request;
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
 use fix::{PlainOrder, decimal};
 use wire::command::{CancelOrder, NewOrder, ReplaceOrder, SelfTrade, Side, Terms, TimeInForce};
-use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, Rules, SessionId};
+use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, SessionId};
 
 /// Scans unparsed input for probable short ClOrdID (11) values. They are only used for prefetching, so false
 /// matches are harmless.
@@ -39,7 +39,7 @@ pub(crate) fn read_fast_path(
         b"2" => Side::Sell,
         _ => return None,
     };
-    let mut key = |id| read_key(id, instruments.rules, attached);
+    let mut key = |id| read_key(id, attached);
     let cl_ord_id = key(order.cl_ord_id)?;
     let terms = || read_terms(order, instrument, side, self_trade);
     Some(match order.msg_type {
@@ -60,13 +60,11 @@ pub(crate) fn read_fast_path(
         _ => {
             let orig_cl_ord_id = key(order.orig_cl_ord_id)?;
             let mut terms = terms()?;
-            if instruments.rules.keeps_unnamed_terms() {
-                super::attributes::mark_unnamed(
-                    &mut terms,
-                    &wire::attributes::OrderAttributes::default(),
-                    |tag| tag == fix::tags::TIME_IN_FORCE && !order.time_in_force.is_empty(),
-                );
-            }
+            super::attributes::mark_unnamed(
+                &mut terms,
+                &wire::attributes::OrderAttributes::default(),
+                |tag| tag == fix::tags::TIME_IN_FORCE && !order.time_in_force.is_empty(),
+            );
             Request::Replace(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
         }
     })
@@ -74,12 +72,12 @@ pub(crate) fn read_fast_path(
 
 /// Converts an id to its fixed-size key, and attaches the full string if the key cannot hold it.
 #[inline]
-fn read_key(id: &[u8], rules: Rules, attached: &mut AttachmentBuffer) -> Option<ClOrdId> {
+fn read_key(id: &[u8], attached: &mut AttachmentBuffer) -> Option<ClOrdId> {
     if id.len() <= ClOrdId::MAX {
         return ClOrdId::encode(id).ok().filter(|key| !key.is_encoded());
     }
-    let is_allowed = rules.allows_any_id() && id.iter().all(|byte| (b' '..=b'~').contains(byte));
-    let key = ClOrdId::key_of(id).ok().filter(|_| is_allowed)?;
+    let is_printable = id.iter().all(|byte| (b' '..=b'~').contains(byte));
+    let key = ClOrdId::key_of(id).ok().filter(|_| is_printable)?;
     attached.add_string(id);
     Some(key)
 }

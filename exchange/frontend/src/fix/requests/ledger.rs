@@ -10,8 +10,8 @@ use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
 use wire::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations, POSTS_PAY_OUT};
 use wire::command::{
-    AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs,
-    TransferMode, TransferMoney,
+    AmountRule, HoldAction, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs, TransferMode,
+    TransferMoney,
 };
 use wire::extra::LedgerBatch;
 use wire::text::Printable;
@@ -24,17 +24,6 @@ use zerocopy::IntoBytes;
 const OTHER: u64 = 0;
 /// BusinessRejectReason (380): unsupported message type.
 const UNSUPPORTED: u64 = 3;
-
-/// Text (58) for rejecting a ledger request before rules version 3.
-const NEEDS_RULES_3: &str =
-    "accounts, transfers and holds begin with rules 3: an operator activates them with `lockstep rules 3`";
-
-/// Text (58) for rejecting a cross-cluster transfer before rules version 4.
-const NEEDS_RULES_4: &str =
-    "transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
-
-/// Text (58) for rejecting a batch, or a multi-leg transfer that needs one, before rules version 6.
-const NEEDS_RULES_6: &str = "batches, and legs with a code or reference, begin with rules 6: an operator activates them with `lockstep rules 6`";
 
 /// A ledger batch. Its operations are stored in the request's attachments.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -156,11 +145,7 @@ pub(super) fn read(
             attached,
         );
     }
-    let reader =
-        RequestReader { message, instruments, id: read_id(message, tags::LEDGER_REQ_ID, instruments.rules)? };
-    if !instruments.rules.has_ledger() {
-        return Err(reader.rejected(UNSUPPORTED, NEEDS_RULES_3.to_owned()));
-    }
+    let reader = RequestReader { message, instruments, id: read_id(message, tags::LEDGER_REQ_ID)? };
     match message.msg_type() {
         b"UA" => {
             let name = reader.account_name(tags::LEDGER_ACCOUNT)?;
@@ -189,7 +174,7 @@ impl RequestReader<'_> {
     }
 
     fn name_of(&self, tag: u32, value: &[u8]) -> Result<AccountName, Rejection> {
-        read_key(self.message, tag, value, self.instruments.rules).map(|key| zerocopy::transmute!(key))
+        read_key(self.message, tag, value).map(|key| zerocopy::transmute!(key))
     }
 
     fn transfer(&self, session: SessionId, client_seq: u32) -> Result<TransferMoney, Rejection> {
@@ -228,7 +213,6 @@ impl RequestReader<'_> {
     /// Parses a cross-cluster transfer: a TransferRequest with ToCluster (5027).
     fn send(&self, session: SessionId, client_seq: u32) -> Result<SendMoney, Rejection> {
         let message = self.message;
-        self.require_cross_cluster_transfers()?;
         let misplaced = [tags::TRANSFER_MODE, tags::HOLD_TIMEOUT, tags::AMOUNT_RULE];
         if let Some(tag) = misplaced.into_iter().find(|tag| message.get(*tag).is_some()) {
             let name = tags::name(tag).unwrap_or_default();
@@ -253,17 +237,9 @@ impl RequestReader<'_> {
         })
     }
 
-    fn require_cross_cluster_transfers(&self) -> Result<(), Rejection> {
-        if !self.instruments.rules.has_cross_cluster_transfers() {
-            return Err(self.rejected(UNSUPPORTED, NEEDS_RULES_4.to_owned()));
-        }
-        Ok(())
-    }
-
     /// Parses the post or void of a cross-cluster transfer: a ResolveHoldRequest with SentBy (5028).
     fn resolve_sent(&self, session: SessionId, client_seq: u32) -> Result<ResolveSent, Rejection> {
         let message = self.message;
-        self.require_cross_cluster_transfers()?;
         if message.get(tags::TRANSFER_AMOUNT).is_some() {
             let text =
                 "TransferAmount(5005) is not allowed with SentBy(5028): all of the money is posted, or none";
@@ -275,7 +251,7 @@ impl RequestReader<'_> {
             let text = "LedgerRejReason(5024) is allowed with HoldAction(5012)=2 only";
             return Err(self.rejected(OTHER, text.to_owned()));
         }
-        let sent = read_id(message, tags::HOLD_ID, self.instruments.rules)?;
+        let sent = read_id(message, tags::HOLD_ID)?;
         let participant = ParticipantId(self.number(tags::SENT_BY)?);
         Ok(ResolveSent {
             session,
@@ -310,7 +286,7 @@ impl RequestReader<'_> {
                 return Err(self.rejected(OTHER, text.to_owned()));
             }
         };
-        let hold = read_id(message, tags::HOLD_ID, self.instruments.rules)?;
+        let hold = read_id(message, tags::HOLD_ID)?;
         Ok(ResolveHold { session, client_seq, id: self.id, hold, amount, action, reserved: [0; 7] })
     }
 
@@ -320,14 +296,8 @@ impl RequestReader<'_> {
         bytes: &[u8],
         attached: &mut AttachmentBuffer,
     ) -> Result<LedgerRequest, Rejection> {
-        if !self.instruments.rules.has_ledger_batches() {
-            return Err(self.rejected(UNSUPPORTED, NEEDS_RULES_6.to_owned()));
-        }
         let operations = Operations::read(bytes)
             .map_err(|error| self.rejected(UNSUPPORTED, format!("RawData(96): {error}")))?;
-        if let Some(why) = operations.too_new_for(self.instruments.rules) {
-            return Err(self.rejected(UNSUPPORTED, format!("RawData(96): {why}")));
-        }
         Ok(LedgerRequest::Batch(BatchRequest::attach(command, self.id, operations, attached)))
     }
 
@@ -342,7 +312,6 @@ impl RequestReader<'_> {
         let (message, id) = (self.message, self.id);
         message.required(tags::NO_LEDGER_LEGS)?;
         let (currency, known) = self.currency()?;
-        let has_batches = self.instruments.rules.has_ledger_batches();
         // Dictionary validation ensures that each entry of the legs group starts with its account, so an
         // amount belongs to the most recent leg.
         let mut legs = Vec::<Leg>::new();
@@ -352,18 +321,13 @@ impl RequestReader<'_> {
                     legs.push(Leg { account: self.name_of(tag, value)?, amount: Money(0) });
                 }
                 (tags::LEG_AMOUNT, Some(leg)) => {
-                    let amount = self.parse_amount(tag, value, known)?;
-                    if !has_batches && i64::try_from(amount).is_err() {
-                        return Err(self.rejected(OTHER, too_large(tag)));
-                    }
-                    leg.amount = Money(amount);
+                    leg.amount = Money(self.parse_amount(tag, value, known)?);
                 }
                 _ => {}
             }
         }
-        let most = if has_batches { MAX_BATCH_LEGS } else { MAX_LEGS };
-        if !(2..=most).contains(&legs.len()) {
-            return Err(self.rejected(OTHER, format!("NoLedgerLegs(5013) must be 2 to {most}")));
+        if !(2..=MAX_BATCH_LEGS).contains(&legs.len()) {
+            return Err(self.rejected(OTHER, format!("NoLedgerLegs(5013) must be 2 to {MAX_BATCH_LEGS}")));
         }
         if let Some(at) = legs.iter().position(|leg| { leg.amount } == Money(0)) {
             let text = format!("LegAmount(5014) is missing or zero in leg {}", at + 1);

@@ -5,7 +5,7 @@ use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, tags};
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder};
 use wire::command::{MassCancel, MassScope, MassStatusRequest, StatusRequest};
-use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, Rules, SessionId};
+use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, SessionId};
 
 /// The contents of the OrderMassCancelReport (r) that rejects a mass cancel.
 #[derive(Clone, Debug, PartialEq)]
@@ -122,7 +122,7 @@ pub(super) fn mass_cancel(
     instruments: &Instruments,
     attached: &mut AttachmentBuffer,
 ) -> Result<MassCancel, Rejection> {
-    let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
+    let cl_ord_id = read_id(message, tags::CL_ORD_ID)?;
     let request_type = message.required(tags::MASS_CANCEL_REQUEST_TYPE)?;
     let rejected = |InvalidSelection { reason, text }| {
         Rejection::MassCancel(RejectedMassCancel {
@@ -141,12 +141,6 @@ pub(super) fn mass_cancel(
             rejected(InvalidSelection { reason: NOT_SUPPORTED, text: format!("CancelAfter(5029) {why}") })
         };
         match u32::try_from(delay) {
-            _ if !instruments.rules.has_attachments() => {
-                return Err(problem(format!(
-                    "is not supported before the exchange's rules {}",
-                    Rules::ATTACHMENTS_SINCE
-                )));
-            }
             _ if scope != MassScope::Session => {
                 return Err(problem(
                     "is for all orders of the session: use MassCancelRequestType(530)=7 without Account(1) and WholeParticipant(5041)".to_owned(),
@@ -184,11 +178,11 @@ pub(super) fn status(
     instruments: &Instruments,
 ) -> Result<StatusRequest, Rejection> {
     let request = match message.get(tags::ORD_STATUS_REQ_ID) {
-        Some(_) => read_id(message, tags::ORD_STATUS_REQ_ID, instruments.rules)?,
+        Some(_) => read_id(message, tags::ORD_STATUS_REQ_ID)?,
         None => ClOrdId::default(),
     };
-    let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
-    let side = read_side(message, instruments.rules)?
+    let cl_ord_id = read_id(message, tags::CL_ORD_ID)?;
+    let side = read_side(message)?
         .map_err(|(_, text)| Rejection::Query(RejectedQuery { request: cl_ord_id, reason: OTHER, text }))?;
     let instrument = message.get(tags::SYMBOL).and_then(|symbol| instruments.find_symbol(symbol));
     Ok(StatusRequest {
@@ -208,7 +202,7 @@ pub(super) fn mass_status(
     client_seq: u32,
     instruments: &Instruments,
 ) -> Result<MassStatusRequest, Rejection> {
-    let request = read_id(message, tags::MASS_STATUS_REQ_ID, instruments.rules)?;
+    let request = read_id(message, tags::MASS_STATUS_REQ_ID)?;
     let OrderSelection { scope, instrument, account } =
         read_selection(message, tags::MASS_STATUS_REQ_TYPE, instruments)?.map_err(
             |InvalidSelection { reason, text }| {

@@ -1,8 +1,8 @@
 //! Parses FIX application messages into requests. Most requests become commands; the gateway answers
 //! reference data requests itself.
 //!
-//! Malformed messages are rejected by the gateway. Where the active rules allow, a well-formed but invalid
-//! order, cancel or replace is forwarded with its rejection reason instead. The response must show the status
+//! Malformed messages are rejected by the gateway. A well-formed but invalid order, cancel or replace is
+//! forwarded with its rejection reason instead. The response must show the status
 //! of any existing order with that id, which only the engine knows.
 
 mod attachments;
@@ -24,12 +24,12 @@ use wire::command::{
     CancelOnDisconnect, CancelOrder, CancelWhen, MassCancel, MassStatusRequest, NewOrder, ReplaceOrder,
     SelfTrade, Side, StatusRequest, Terms, TimeInForce,
 };
-use wire::event::{RejectReason, ResponseTo};
+use wire::event::RejectReason;
 use wire::extension::{Extended, GatewayRefusal, PossibleResend};
 use wire::text::Printable;
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, InstrumentId, LongTextError, Price,
-    Qty, RefusalText, Rules, SessionId,
+    Qty, RefusalText, SessionId,
 };
 use zerocopy::TryFromBytes;
 
@@ -185,8 +185,6 @@ pub(crate) enum Rejection {
     Id(FieldError, String),
     /// The order is rejected: ExecutionReport (8) with ExecType (150) 8.
     Order(RejectedOrder),
-    /// The cancel or replace is rejected: OrderCancelReject (9).
-    Cancel(RejectedCancel),
     /// The mass cancel is rejected: OrderMassCancelReport (r) with 531=0.
     MassCancel(RejectedMassCancel),
     /// The query is rejected: BusinessMessageReject (j).
@@ -265,16 +263,6 @@ impl RejectedOrder {
     }
 }
 
-/// The contents of the OrderCancelReject (9) that rejects a cancel or replace.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct RejectedCancel {
-    pub(crate) cl_ord_id: ClOrdId,
-    pub(crate) orig_cl_ord_id: ClOrdId,
-    pub(crate) response_to: ResponseTo,
-    pub(crate) reason: RejectionReason,
-    pub(crate) text: String,
-}
-
 impl From<FieldError> for Rejection {
     fn from(error: FieldError) -> Self {
         Self::Field(error)
@@ -302,19 +290,12 @@ pub(crate) fn read(
     if !version.dictionary().supports(message.msg_type()) {
         return Err(Rejection::Unsupported);
     }
-    // Under older rules versions, engines do not understand commands with extensions.
-    let has_extensions = instruments.rules.commands_have_extensions();
-    let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
+    let is_poss_resend = message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
-    let has_attachments = instruments.rules.has_attachments();
-    if has_attachments
-        && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"AN" | b"i" | b"Z")
-    {
+    if matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"AN" | b"i" | b"Z") {
         attachments::read(message, version, attached)?;
     }
-    if instruments.rules.allows_any_id() {
-        attachments::add_strings(message, attached);
-    }
+    attachments::add_strings(message, attached);
     let context = order::TermsContext { instruments, calendar, self_trade };
     match message.msg_type() {
         b"D" => match new_order(message, session, client_seq, context, accounts, attached) {
@@ -330,7 +311,7 @@ pub(crate) fn read(
                 let order = NewOrder { session, client_seq, terms, cl_ord_id, account };
                 Ok(Request::Status(PossResendRequest::status_request(&order)))
             }
-            Err(Rejection::Order(rejected)) if has_attachments => {
+            Err(Rejection::Order(rejected)) => {
                 rejected.attach_to(attached);
                 let instrument =
                     instruments.find_symbol(&rejected.symbol).map_or(InstrumentId::ALL, |found| found.id);
@@ -341,40 +322,28 @@ pub(crate) fn read(
             }
             Err(rejection) => Err(rejection),
         },
-        b"F" => match cancel(message, session, client_seq, instruments) {
-            Ok(body) if is_poss_resend => {
-                Ok(Request::PossResend(PossResendRequest::Cancel(Extended { body, extension })))
+        b"F" => Ok(match cancel(message, session, client_seq, instruments)? {
+            (body, Some((reason, text))) => Request::Invalid(InvalidRequest::Cancel(reject(
+                body,
+                RejectionReason::Invalid(reason),
+                &text,
+            ))),
+            (body, None) if is_poss_resend => {
+                Request::PossResend(PossResendRequest::Cancel(Extended { body, extension }))
             }
-            Ok(cancel) => Ok(Request::Cancel(cancel)),
-            Err(Rejection::Cancel(rejected)) if has_extensions => {
-                let RejectedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = rejected;
-                let (instrument, side, reserved) = (InstrumentId::ALL, Side::Buy, [0; 3]);
-                let body = CancelOrder {
-                    session,
-                    client_seq,
-                    instrument,
-                    side,
-                    reserved,
-                    cl_ord_id,
-                    orig_cl_ord_id,
-                };
-                Ok(Request::Invalid(InvalidRequest::Cancel(reject(body, reason, &text))))
+            (body, None) => Request::Cancel(body),
+        }),
+        b"G" => Ok(match replace(message, session, client_seq, context, attached)? {
+            (body, Some((reason, text))) => Request::Invalid(InvalidRequest::Replace(reject(
+                body,
+                RejectionReason::Invalid(reason),
+                &text,
+            ))),
+            (body, None) if is_poss_resend => {
+                Request::PossResend(PossResendRequest::Replace(Extended { body, extension }))
             }
-            Err(rejection) => Err(rejection),
-        },
-        b"G" => match replace(message, session, client_seq, context, attached) {
-            Ok(body) if is_poss_resend => {
-                Ok(Request::PossResend(PossResendRequest::Replace(Extended { body, extension })))
-            }
-            Ok(replace) => Ok(Request::Replace(replace)),
-            Err(Rejection::Cancel(rejected)) if has_extensions => {
-                let RejectedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = rejected;
-                let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
-                let body = ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id };
-                Ok(Request::Invalid(InvalidRequest::Replace(reject(body, reason, &text))))
-            }
-            Err(rejection) => Err(rejection),
-        },
+            (body, None) => Request::Replace(body),
+        }),
         b"q" => {
             mass::mass_cancel(message, session, client_seq, instruments, attached).map(Request::MassCancel)
         }
@@ -383,8 +352,7 @@ pub(crate) fn read(
         }
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),
-        b"AN" => positions::read(message, session, client_seq, instruments.rules, attached)
-            .map(Request::MassStatus),
+        b"AN" => positions::read(message, session, client_seq, attached).map(Request::MassStatus),
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
         b"c" => reference_data::definition(message, instruments).map(Request::ReferenceData),
         b"g" => reference_data::phase(message, instruments).map(Request::ReferenceData),
@@ -404,7 +372,7 @@ fn new_order(
     attached: &mut AttachmentBuffer,
 ) -> Result<NewOrder, Rejection> {
     let instruments = context.instruments;
-    let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
+    let cl_ord_id = read_id(message, tags::CL_ORD_ID)?;
     let sent_side = message.char(tags::SIDE)?;
     let rejected = |(reason, text): OrderProblem| {
         Rejection::Order(RejectedOrder {
@@ -416,7 +384,7 @@ fn new_order(
             text: text.into(),
         })
     };
-    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
+    let side = read_side(message)?.map_err(rejected)?;
     let terms = order::read_terms(message, side, context)?.map_err(rejected)?;
     let account = read_account(message)?.map_err(rejected)?.unwrap_or_else(|| accounts.get(session));
     if let Some(amount) = order::read_amount(message, instruments.get(terms.instrument))?.map_err(rejected)? {
@@ -426,54 +394,57 @@ fn new_order(
     Ok(NewOrder { session, client_seq, terms, cl_ord_id, account })
 }
 
+/// Reads a cancel. If it has a problem, only its ids are valid.
 fn cancel(
     message: &Message<'_>,
     session: SessionId,
     client_seq: u32,
     instruments: &Instruments,
-) -> Result<CancelOrder, Rejection> {
-    let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
-    let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID, instruments.rules)?;
-    let rejected = |(reason, text): OrderProblem| {
-        Rejection::Cancel(RejectedCancel {
-            cl_ord_id,
-            orig_cl_ord_id,
-            response_to: ResponseTo::Cancel,
-            reason: RejectionReason::Invalid(reason),
-            text,
-        })
+) -> Result<(CancelOrder, Option<OrderProblem>), Rejection> {
+    let cl_ord_id = read_id(message, tags::CL_ORD_ID)?;
+    let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID)?;
+    let target = match read_side(message)? {
+        Ok(side) => read_instrument(message, instruments)?.map(|instrument| (instrument.id, side)),
+        Err(problem) => Err(problem),
     };
-    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
-    let instrument = read_instrument(message, instruments)?.map_err(rejected)?.id;
-    Ok(CancelOrder { session, client_seq, instrument, side, reserved: [0; 3], cl_ord_id, orig_cl_ord_id })
+    let (instrument, side) = target.as_ref().copied().unwrap_or((InstrumentId::ALL, Side::Buy));
+    let cancel =
+        CancelOrder { session, client_seq, instrument, side, reserved: [0; 3], cl_ord_id, orig_cl_ord_id };
+    Ok((cancel, target.err()))
 }
 
+/// Reads a replace. If it has a problem, only its ids are valid.
 fn replace(
     message: &Message<'_>,
     session: SessionId,
     client_seq: u32,
     context: order::TermsContext<'_>,
     attached: &mut AttachmentBuffer,
-) -> Result<ReplaceOrder, Rejection> {
-    let instruments = context.instruments;
-    let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
-    let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID, instruments.rules)?;
-    let rejected = |(reason, text): OrderProblem| {
-        Rejection::Cancel(RejectedCancel {
-            cl_ord_id,
-            orig_cl_ord_id,
-            response_to: ResponseTo::Replace,
-            reason: RejectionReason::Invalid(reason),
-            text,
-        })
+) -> Result<(ReplaceOrder, Option<OrderProblem>), Rejection> {
+    let cl_ord_id = read_id(message, tags::CL_ORD_ID)?;
+    let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID)?;
+    let (terms, problem) = match read_new_terms(message, context, attached)? {
+        Ok(terms) => (terms, None),
+        Err(problem) => (Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0)), Some(problem)),
     };
-    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
-    let mut terms = order::read_terms(message, side, context)?.map_err(rejected)?;
-    let named = attributes::read(message, &terms, instruments, attached)?.map_err(rejected)?;
-    if instruments.rules.keeps_unnamed_terms() {
+    Ok((ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id }, problem))
+}
+
+/// Reads the terms that a replace asks for, and attaches its attributes.
+fn read_new_terms(
+    message: &Message<'_>,
+    context: order::TermsContext<'_>,
+    attached: &mut AttachmentBuffer,
+) -> Result<Result<Terms, OrderProblem>, FieldError> {
+    let terms = match read_side(message)? {
+        Ok(side) => order::read_terms(message, side, context)?,
+        Err(problem) => Err(problem),
+    };
+    let Ok(mut terms) = terms else { return Ok(terms) };
+    Ok(attributes::read(message, &terms, context.instruments, attached)?.map(|named| {
         attributes::mark_unnamed(&mut terms, &named, |tag| message.get(tag).is_some());
-    }
-    Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
+        terms
+    }))
 }
 
 /// Why a well-formed request is rejected.
@@ -536,64 +507,53 @@ fn read_account(message: &Message<'_>) -> Result<Result<Option<AccountId>, Order
     })
 }
 
-fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderProblem>, FieldError> {
+fn read_side(message: &Message<'_>) -> Result<Result<Side, OrderProblem>, FieldError> {
     Ok(match message.char(tags::SIDE)? {
         '1' => Ok(Side::Buy),
-        '2' => Ok(Side::Sell),
-        '5' | '6' if rules.has_attachments() => Ok(Side::Sell),
+        '2' | '5' | '6' => Ok(Side::Sell),
         // A Side (54) that FIX does not define gets a session-level Reject. One that FIX defines but the
         // exchange does not support gets an ordinary order rejection.
         other if !matches!(other, '3'..='9' | 'A'..='G') => {
             return Err(session::out_of_range(message, tags::SIDE));
         }
         other => {
-            let short = if rules.has_attachments() { ", or 5 or 6 for a short sale" } else { "" };
-            let text = format!("Side(54)={other} is not supported: use 1 (buy) or 2 (sell){short}");
+            let text = format!(
+                "Side(54)={other} is not supported: use 1 (buy) or 2 (sell), or 5 or 6 for a short sale"
+            );
             Err((RejectReason::UnsupportedOrder, text))
         }
     })
 }
 
 /// Reads an id that the client gave to an order or a request.
-fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Rejection> {
-    read_key(message, tag, message.required(tag)?, rules)
+fn read_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Rejection> {
+    read_key(message, tag, message.required(tag)?)
 }
 
 /// Converts an id or account name to its fixed-size key. [`attachments::add_strings`] attaches the full
 /// string separately.
 #[inline]
-fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Rejection> {
-    if value.len() <= ClOrdId::MAX
-        || !rules.allows_any_id()
-        || !value.iter().all(|byte| (b' '..=b'~').contains(byte))
-    {
-        return encode_id(message, tag, value, rules);
+fn read_key(message: &Message<'_>, tag: u32, value: &[u8]) -> Result<ClOrdId, Rejection> {
+    if value.len() <= ClOrdId::MAX || !value.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        return encode_id(message, tag, value);
     }
     ClOrdId::key_of(value)
         .map_err(|error| Rejection::Id(session::out_of_range(message, tag), format!("it {error}")))
 }
 
 /// Reads an id that must fit into its fixed-size key, because no full string is attached for it.
-fn read_short_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Rejection> {
-    encode_id(message, tag, message.required(tag)?, rules)
+fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Rejection> {
+    encode_id(message, tag, message.required(tag)?)
 }
 
 /// Encodes an id that must fit into its fixed-size key. Takes the value explicitly, because it may come from
 /// a repeating group.
 #[inline]
-fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Rejection> {
-    let problem = match ClOrdId::encode(value) {
-        Ok(id) if id.is_encoded() && !rules.allows_long_ids() => {
-            format!(
-                "it has more than 20 characters, which the exchange takes from its rules {} on",
-                Rules::LONG_IDS_SINCE
-            )
-        }
-        Ok(id) => return Ok(id),
-        Err(LongTextError::Empty) => return Err(FieldError::missing(tag).into()),
-        Err(error) => format!("it {error}"),
-    };
-    Err(Rejection::Id(session::out_of_range(message, tag), problem))
+fn encode_id(message: &Message<'_>, tag: u32, value: &[u8]) -> Result<ClOrdId, Rejection> {
+    ClOrdId::encode(value).map_err(|error| match error {
+        LongTextError::Empty => FieldError::missing(tag).into(),
+        error => Rejection::Id(session::out_of_range(message, tag), format!("it {error}")),
+    })
 }
 
 /// Reads the cancel-on-disconnect settings from a Logon (A). Omitted fields default to the values in

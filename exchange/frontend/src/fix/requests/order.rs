@@ -13,7 +13,7 @@ use wire::attachment::Amount;
 use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
 use wire::text::Printable;
-use wire::{Money, Nanos, Price, Qty, Rules};
+use wire::{Money, Nanos, Price, Qty};
 
 /// The reference data and session defaults needed to parse an order's terms.
 #[derive(Clone, Copy)]
@@ -35,7 +35,8 @@ pub(super) fn read_terms(
         Ok(kind) => kind,
         Err(problem) => return Ok(Err(problem)),
     };
-    let keeps_unnamed = attributes::keeps_unnamed(message, instruments.rules);
+    // In a replace, the engine fills in the order's own terms where the request names none.
+    let keeps_unnamed = attributes::is_replace(message);
     let expire = match time_in_force {
         TimeInForce::GoodTillDate => match read_expiry(message, calendar)? {
             Some(expire) => expire,
@@ -59,7 +60,7 @@ pub(super) fn read_terms(
         return Ok(Err(problem));
     }
     let has_amount = message.get(tags::CASH_ORDER_QTY).is_some();
-    if has_amount && let Some(text) = amount_problem(message, instruments.rules) {
+    if has_amount && let Some(text) = amount_problem(message) {
         return unsupported(text);
     }
     let fields = NumberReader { message, instrument };
@@ -180,13 +181,11 @@ pub(super) fn read_self_trade(message: &Message<'_>) -> Result<Option<SelfTrade>
 }
 
 /// Returns the rejection text if CashOrderQty (152) is not allowed in this request.
-fn amount_problem(message: &Message<'_>, rules: Rules) -> Option<String> {
-    let why = if !rules.has_attachments() {
-        format!("is not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE)
-    } else if message.msg_type() != b"D" {
-        "is not supported in a replace: use OrderQty(38)".to_owned()
+fn amount_problem(message: &Message<'_>) -> Option<String> {
+    let why = if message.msg_type() != b"D" {
+        "is not supported in a replace: use OrderQty(38)"
     } else if message.get(tags::ORDER_QTY).is_some() {
-        "is not supported together with OrderQty(38): leave one out".to_owned()
+        "is not supported together with OrderQty(38): leave one out"
     } else {
         return None;
     };

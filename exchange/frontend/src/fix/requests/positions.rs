@@ -4,29 +4,21 @@ use super::{RejectedQuery, Rejection, read_account, read_id};
 use fix::{Fields, Message, session, tags};
 use wire::command::{MassScope, MassStatusRequest};
 use wire::holdings::FirstHolding;
-use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, Rules, SessionId};
+use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, SessionId};
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;
-/// BusinessRejectReason (380): unsupported message type.
-const UNSUPPORTED: u64 = 3;
 
 /// Parses the request. `attached` must already have its echoed fields.
 pub(super) fn read(
     message: &Message<'_>,
     session: SessionId,
     client_seq: u32,
-    rules: Rules,
     attached: &mut AttachmentBuffer,
 ) -> Result<MassStatusRequest, Rejection> {
-    let request = read_id(message, tags::POS_REQ_ID, rules)?;
+    let request = read_id(message, tags::POS_REQ_ID)?;
     let rejected =
         |reason, text: &str| Rejection::Query(RejectedQuery { request, reason, text: text.to_owned() });
-    if !rules.has_contracts() {
-        let text =
-            "positions in contracts begin with rules 10: an operator activates them with `lockstep rules 10`";
-        return Err(rejected(UNSUPPORTED, text));
-    }
     for (tag, supported, text) in [
         (tags::POS_REQ_TYPE, "0", "PosReqType(724) must be 0 (positions)"),
         (

@@ -13,7 +13,7 @@ use wire::quotes::{
     QuoteEntry, QuoteSide,
 };
 use wire::terms::MAX_QUANTITY_DECIMALS;
-use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Price, Qty, Rules, SessionId};
+use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Price, Qty, SessionId};
 use zerocopy::IntoBytes;
 
 /// A mass quote command and its number of entries. The entries themselves are in the command's attachments.
@@ -61,14 +61,8 @@ pub(super) fn read(
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,
 ) -> Result<QuoteRequest, Rejection> {
-    let id = read_short_id(message, tags::QUOTE_ID, instruments.rules)?;
+    let id = read_short_id(message, tags::QUOTE_ID)?;
     let rejected = |text: String| Rejection::Query(RejectedQuery { request: id, reason: 0, text });
-    if !instruments.rules.has_quotes() {
-        let text =
-            format!("quotes are not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE);
-        // BusinessRejectReason (380): unsupported message type.
-        return Err(Rejection::Query(RejectedQuery { request: id, reason: 3, text }));
-    }
     let action = match message.get(tags::QUOTE_CANCEL_TYPE) {
         None => QuoteAction::Quote,
         Some(b"1") => QuoteAction::Cancel,
@@ -82,11 +76,7 @@ pub(super) fn read(
     if let Some(text) = unsupported(message).filter(|_| action == QuoteAction::Quote) {
         return Err(rejected(text.to_owned()));
     }
-    let fields = if action == QuoteAction::CancelAll {
-        Vec::new()
-    } else {
-        entry_fields(message, action, instruments.rules)?
-    };
+    let fields = if action == QuoteAction::CancelAll { Vec::new() } else { entry_fields(message, action)? };
     if fields.len() > MAX_QUOTES || fields.is_empty() && action == QuoteAction::Cancel {
         return Err(rejected(format!(
             "the message has {} entries, and must have 1 to {MAX_QUOTES}",
@@ -108,11 +98,7 @@ pub(super) fn read(
         is_quiet: matches!(message.get(tags::QUOTE_RESPONSE_LEVEL), Some(b"0" | b"1")),
         reserved: [0; 3],
     };
-    if attach_settings(message, attached)? && !instruments.rules.protects_quantities() {
-        let text =
-            "the fields 5043 to 5047 begin with rules 7: an operator activates them with `lockstep rules 7`";
-        return Err(rejected(text.to_owned()));
-    }
+    attach_settings(message, attached)?;
     let entries: Vec<_> = fields.iter().map(|fields| fields.entry(instruments)).collect();
     Ok(QuoteRequest::attach(command, &entries, attached))
 }
@@ -157,9 +143,8 @@ fn protection(message: &Message<'_>) -> Result<Protection, FieldError> {
 }
 
 /// Attaches the market-maker protection's quantity limits and the pull-at-halt and pull-on-disconnect
-/// settings. Returns whether the message has any of these.
-fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<bool, FieldError> {
-    let before = to.get().bytes().len();
+/// settings.
+fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<(), FieldError> {
     let limits = QUANTITY_LIMITS.map(|tag| message.get(tag));
     if limits != [None; 2] {
         let fraction = |text: &[u8]| text.split(|byte| *byte == b'.').nth(1).map_or(0, <[u8]>::len);
@@ -180,24 +165,20 @@ fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<b
     let setting = |tag| message.get(tag).map(|value| u8::from(value == b"Y"));
     setting(tags::PULL_AT_HALT).into_iter().for_each(|pulls| to.add(&PullAtHalt(pulls)));
     setting(tags::PULL_ON_DISCONNECT).into_iter().for_each(|pulls| to.add(&PullOnDisconnect(pulls)));
-    Ok(to.get().bytes().len() > before)
+    Ok(())
 }
 
 /// Collects the fields of each quote entry. Relies on dictionary validation, which ensures that each set and
 /// entry starts with its delimiter field.
-fn entry_fields<'m>(
-    message: &Message<'m>,
-    action: QuoteAction,
-    rules: Rules,
-) -> Result<Vec<EntryFields<'m>>, Rejection> {
+fn entry_fields<'m>(message: &Message<'m>, action: QuoteAction) -> Result<Vec<EntryFields<'m>>, Rejection> {
     let sizes = [tags::DEF_BID_SIZE, tags::DEF_OFFER_SIZE].map(|tag| message.get(tag));
     let (mut entries, mut set) = (Vec::<EntryFields<'_>>::new(), ClOrdId::default());
     for (tag, value) in message.fields() {
         match (tag, entries.last_mut()) {
-            (tags::QUOTE_SET_ID, _) => set = encode_id(message, tag, value, rules)?,
+            (tags::QUOTE_SET_ID, _) => set = encode_id(message, tag, value)?,
             (tags::QUOTE_ENTRY_ID, _) => entries.push(EntryFields {
                 set,
-                id: encode_id(message, tag, value, rules)?,
+                id: encode_id(message, tag, value)?,
                 ..EntryFields::default()
             }),
             (tags::SYMBOL, _) if action == QuoteAction::Cancel => {

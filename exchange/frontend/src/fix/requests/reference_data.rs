@@ -1,7 +1,7 @@
 //! Parses SecurityListRequest (x), SecurityDefinitionRequest (c) and TradingSessionStatusRequest (g)
 //! messages.
 
-use super::{RejectedQuery, Rejection};
+use super::{RejectedQuery, Rejection, read_short_id};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, session, tags};
 use wire::{ClOrdId, InstrumentId, Symbol};
@@ -65,13 +65,6 @@ pub(crate) enum InstrumentFilter {
     Unknown(Symbol),
     /// A selection that is not supported.
     Unsupported,
-}
-
-/// Reads the id of a request that the gateway answers itself. The id must fit the 20-byte id field. No other
-/// node sees it, so it may use the packed form for UUIDs and similar ids even if the active rules version
-/// predates that form.
-fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Rejection> {
-    super::read_short_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }
 
 fn read_symbol(

@@ -15,11 +15,6 @@ use fix::{Message, tags};
 use wire::event::RejectReason;
 use wire::{ClOrdId, Nanos};
 
-/// Before rules version 6, gateway rejections are not recorded in the log and cannot be resent by another
-/// gateway. When a client may have missed such a rejection, the gateway instead asks it to resend this many
-/// of its latest messages, so that they can be answered again.
-const REQUESTS_ASKED_AGAIN: u64 = 128;
-
 /// Text (58) for a resent request that was in flight when a gateway failed.
 const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";
 
@@ -184,9 +179,6 @@ impl ClientSessions {
                         count,
                         "the client asks for messages that are not in the outbox"
                     );
-                    if !exchange.instruments.rules.has_attachments() {
-                        fix.session.request_resend(now, REQUESTS_ASKED_AGAIN);
-                    }
                     let events = fix.recall_messages(now, core, below - count..below);
                     self.work.missing_events.extend(events.map(|reports| (reports, exchange.last_event)));
                 }
@@ -294,7 +286,6 @@ impl ClientSessions {
             Rejection::Field(error) => _ = fix.reject_current(now, error),
             Rejection::Id(error, why) => _ = fix.reject_current_because(now, error, format_args!("{why}")),
             Rejection::Order(rejected) => self.reject_order(now, index, rejected),
-            Rejection::Cancel(rejected) => reports::reject_cancel(fix, now, rejected, attached),
             Rejection::MassCancel(rejected) => reports::reject_mass_cancel(fix, now, rejected, attached),
             Rejection::Query(rejected) => reports::reject_query(fix, now, rejected, attached),
         }
@@ -358,10 +349,7 @@ impl ClientSessions {
     /// request is from an earlier trading day, the engine has dropped its id and cannot tell, so the request
     /// is ignored.
     fn queue_poss_dup(&mut self, now: Nanos, index: usize, request: PossDupRequest) {
-        // Long ClOrdIDs need a later rules version. If the active one does not allow this request's id, skip
-        // the query: no gateway can have forwarded the request, and other nodes could not decode the id.
-        let is_known = request.is_allowed_by(self.exchange.instruments.rules);
-        if is_known && request.id_retention(self.exchange.ids_known_since) != IdRetention::Dropped {
+        if request.id_retention(self.exchange.ids_known_since) != IdRetention::Dropped {
             let fix = &mut self.clients[index].fix;
             fix.poss_dup
                 .add(request)
@@ -399,12 +387,7 @@ impl ClientSessions {
         }
         let Some(question) = fix.poss_dup.poll_status_request(core.id) else { return };
         let (request, exchange) = (Request::Status(question), &self.exchange);
-        let ids = self.used_ids.check(
-            &request,
-            exchange.instruments.rules,
-            &exchange.accounts,
-            &mut self.commands.attached,
-        );
+        let ids = self.used_ids.check(&request, &exchange.accounts, &mut self.commands.attached);
         send_checked(&mut self.commands, now, question, ids, out);
         self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
     }

@@ -14,7 +14,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use wire::command::{Side, StatusRequest};
 use wire::event::{EventData, RejectReason};
-use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, Rules, SessionId};
+use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, SessionId};
 
 /// OrdStatusReqID (790) of the gateway's own status requests, by which it recognises the answers.
 const OWN_REQUEST_ID: &[u8] = b"~gateway~";
@@ -140,12 +140,6 @@ impl PossDupRequest {
             sent_at,
             estimated_sent_at: now.since(age),
         })
-    }
-
-    /// Whether `rules` allows the form of this request's ClOrdID.
-    pub(crate) fn is_allowed_by(&self, rules: Rules) -> bool {
-        (!self.cl_ord_id.is_encoded() || rules.allows_long_ids())
-            && (self.strings.get().is_empty() || rules.allows_any_id())
     }
 
     /// Determines whether the engine would still know this request's id, given that it has all ids used since

@@ -11,8 +11,8 @@
 use super::FixSession;
 use crate::session::client::ClientSession;
 use calendar::ResetPolicy;
+use wire::Nanos;
 use wire::attachment::ConfirmedReport;
-use wire::{Nanos, Rules};
 
 /// How long after an unconfirmed report the client is asked for a receipt. A busy session is asked this often.
 const RECEIPT_DELAY: Nanos = Nanos::SECOND;
@@ -39,9 +39,9 @@ impl FixSession {
 impl ClientSession {
     /// Decides at a logon whether to ask for receipts. The first request covers the reports that the client
     /// read on earlier connections.
-    pub(in crate::session) fn begin_receipts(&mut self, now: Nanos, rules: Rules) {
+    pub(in crate::session) fn begin_receipts(&mut self, now: Nanos) {
         let is_scheduled = self.core.schedule.reset == ResetPolicy::Period;
-        let is_enabled = is_scheduled && !self.is_binary() && rules.repeats_unconfirmed_reports();
+        let is_enabled = is_scheduled && !self.is_binary();
         self.fix.receipts = Receipts { is_enabled, due: None };
         self.fix.schedule_receipt(now);
     }

@@ -262,8 +262,7 @@ impl ClientSessions {
     /// must then ensure that every request has been either forwarded or rejected.
     ///
     /// Queued status queries for [possible duplicates](super::poss_dup) are sent too, because a gateway that
-    /// takes over would not ask the client to resend those requests. Before rules version 6, which introduced
-    /// rejection records, the queries stay queued.
+    /// takes over would not ask the client to resend those requests.
     #[inline]
     pub(in crate::session) fn record_answers(
         &mut self,
@@ -273,7 +272,7 @@ impl ClientSessions {
         out: Out<'_>,
     ) -> bool {
         while !self.clients[index].fix.session.outbox().records.is_empty()
-            || self.clients[index].has_status_queries() && self.exchange.instruments.rules.has_attachments()
+            || self.clients[index].has_status_queries()
         {
             if matches!(self.commands.admission.pressure(), Pressure::Full(_)) {
                 return false;
@@ -309,7 +308,7 @@ impl ClientSessions {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
         let records = &mut fix.session.outbox_mut().records;
         let (record, is_last) = (records.pop_front().unwrap_or_default(), records.is_empty());
-        if !core.ownership.is_owned || !self.exchange.instruments.rules.has_attachments() {
+        if !core.ownership.is_owned {
             return;
         }
         let received = if counts && is_last && !fix.has_questions() { fix.session.next_in() - 1 } else { 0 };

@@ -11,6 +11,9 @@ use testing::wait::PATIENCE;
 /// An exchange and a service whose engines serve metrics, and whose upgrade has a last step.
 const SAMPLES_WITH_OLD_RULES: [&str; 2] = ["0.5.0", "kv-0.3.0"];
 
+/// The samples whose rules or revision serve clients without an activation.
+const SAMPLES_AT_THE_FLOOR: [&str; 2] = ["0.6.0", "rfq-0.6.0"];
+
 /// Upgrades the cluster, and compares its answers with the facts.
 pub(super) fn upgrade(installation: &mut Installation, facts: &Facts) {
     start_other_site(installation);
@@ -18,6 +21,9 @@ pub(super) fn upgrade(installation: &mut Installation, facts: &Facts) {
     let is_watched = SAMPLES_WITH_OLD_RULES.contains(&installation.sample.as_str());
     if is_watched {
         await_reminder(installation, true);
+    }
+    if !SAMPLES_AT_THE_FLOOR.contains(&installation.sample.as_str()) {
+        await_refusals(installation, facts);
     }
     activate(installation, facts);
     if is_watched {
@@ -84,6 +90,38 @@ fn activate(installation: &mut Installation, facts: &Facts) {
     installation.eventually("the activation", |installation| installation.run(&line));
 }
 
+/// Below the floor, `status` and the answer to a client both name the command that opens the cluster.
+fn await_refusals(installation: &mut Installation, facts: &Facts) {
+    let remedy = if facts.is_exchange() { "`lockstep rules 10`" } else { "`activate`" };
+    let names_remedy = |text: String| if text.contains(remedy) { Ok(()) } else { Err(text) };
+    installation.eventually("the gateways' problem", |installation| {
+        let status = installation.document("status --once")?;
+        let mut nodes = status["nodes"].as_array().unwrap().iter();
+        let gateway = nodes.find(|node| node["role"] == "gateway").unwrap();
+        names_remedy(gateway["problems"].to_string())
+    });
+    match facts.upgraded.as_ref().expect("the sample has a cluster") {
+        Upgraded::Exchange(exchange) => {
+            let order = exchange.trades.iter().find(|request| request.method == "POST").unwrap();
+            installation.eventually("the refusal of an order", |installation| {
+                let answer = send(installation, exchange, order)?;
+                compare(&json!({"status": 503}), &answer)?;
+                names_remedy(answer.to_string())
+            });
+        }
+        Upgraded::Service(commands) => {
+            let request = commands.iter().find(|it| it.command.starts_with("request")).unwrap();
+            let line = format!("{} --patience 1", request.command);
+            installation.eventually("the refusal of a request", |installation| {
+                match installation.run(&line) {
+                    Ok(printed) => panic!("`{line}` is served below the floor: {printed}"),
+                    Err(error) => names_remedy(error),
+                }
+            });
+        }
+    }
+}
+
 /// Waits until `status` and the alert's metric both say, or both do not say, that the upgrade lacks its last step.
 fn await_reminder(installation: &mut Installation, is_due: bool) {
     let settings = installation.settings("cluster.toml");
@@ -145,22 +183,28 @@ fn start_payments(installation: &mut Installation) {
 
 /// Repeats each request until it gets the recorded answer, because a node may be starting or catching up.
 fn ask(installation: &mut Installation, exchange: &Exchange, requests: &[Request]) {
-    for Request { name, who, method, path, key, body, answer } in requests {
-        let address = if who == "shop" {
-            address_in(&installation.settings("payments.toml")["listen"])
-        } else {
-            let settings = installation.settings("cluster.toml");
-            settings["node"].as_array().unwrap().iter().find_map(|node| address_in(node.get("api")?))
-        };
-        let client = HttpClient { address: address.unwrap(), token: Some(exchange.tokens[who].clone()) };
-        let body = body.as_ref().map_or_else(String::new, Value::to_string);
-        installation.eventually(name, |_| {
-            let response =
-                client.try_request(method, path, key.as_deref(), &body).map_err(|error| error.to_string())?;
-            compare(answer, &json!({"status": response.status, "body": response.body}))
-                .map_err(|difference| format!("{difference}, in {response:?}"))
+    for request in requests {
+        installation.eventually(&request.name, |installation| {
+            let answer = send(installation, exchange, request)?;
+            compare(&request.answer, &answer).map_err(|difference| format!("{difference}, in {answer}"))
         });
     }
+}
+
+/// Returns the status and the body of the response.
+fn send(installation: &Installation, exchange: &Exchange, request: &Request) -> Result<Value, String> {
+    let Request { who, method, path, key, body, .. } = request;
+    let address = if who == "shop" {
+        address_in(&installation.settings("payments.toml")["listen"])
+    } else {
+        let settings = installation.settings("cluster.toml");
+        settings["node"].as_array().unwrap().iter().find_map(|node| address_in(node.get("api")?))
+    };
+    let client = HttpClient { address: address.unwrap(), token: Some(exchange.tokens[who].clone()) };
+    let body = body.as_ref().map_or_else(String::new, Value::to_string);
+    let response =
+        client.try_request(method, path, key.as_deref(), &body).map_err(|error| error.to_string())?;
+    Ok(json!({"status": response.status, "body": response.body}))
 }
 
 fn ask_service(installation: &Installation, commands: &[ServiceCommand]) {

@@ -58,12 +58,12 @@ fn usual(seq: usize, msg_type: &str) -> Fields {
 }
 
 impl Gateway {
-    fn new(version: Version, rules: Rules, plain: Option<usize>) -> Self {
+    fn new(version: Version, plain: Option<usize>) -> Self {
         let mut instruments = Instruments::default();
         let terms =
             InstrumentTerms::plain(InstrumentId(2), Symbol::new(b"FND").unwrap(), 2, Price(1), Qty(1));
         instruments.define(&InstrumentDefined { terms }, wire::Attachments::NONE);
-        instruments.rules = rules;
+        instruments.rules = exchange_schema::KNOWN_RULES;
         let mut fix =
             Session::new(Config { version, ..Config::acceptor("X", "C") }, MemoryOutbox::new(1 << 16, 99));
         fix.connected(NOW);
@@ -185,7 +185,7 @@ fn apply(fields: &mut Fields, change: &Change) {
 #[test]
 fn the_usual_requests_are_read_in_one_pass() {
     for version in Version::ALL {
-        let mut gateway = Gateway::new(version, exchange_schema::KNOWN_RULES, Some(0));
+        let mut gateway = Gateway::new(version, Some(0));
         for (seq, msg_type) in (2..).zip(["D", "F", "G"]) {
             gateway.receive(NOW, &[]);
             gateway.receive(NOW, &frame(version, &usual(seq, msg_type)));
@@ -200,10 +200,9 @@ proptest! {
     #[test]
     fn both_readers_do_the_same_with_any_message(
         version in select(Version::ALL.to_vec()),
-        rules in select(vec![Rules(1), Rules(5), exchange_schema::KNOWN_RULES, exchange_schema::KNOWN_RULES]),
         messages in prop::collection::vec((select(vec!["D", "F", "G"]), prop::collection::vec(change(), 0..3), any::<Index>()), 1..5),
     ) {
-        let (mut quick, mut general) = (Gateway::new(version, rules, Some(0)), Gateway::new(version, rules, None));
+        let (mut quick, mut general) = (Gateway::new(version, Some(0)), Gateway::new(version, None));
         for (seq, (msg_type, changes, cut)) in (2..).zip(messages) {
             let mut fields = usual(seq, msg_type);
             changes.iter().for_each(|change| apply(&mut fields, change));

@@ -79,6 +79,17 @@ impl HostArgs {
         }
         Ok(probe)
     }
+
+    /// Fails if the cluster runs an earlier release that `node` must not join. A parent such as `lockstep up` starts all
+    /// nodes itself, so its children save the time of listening.
+    fn check_floor(&self, configuration: &Configuration, node: &NodeEntry) -> anyhow::Result<()> {
+        if self.with_parent {
+            return Ok(());
+        }
+        // If no socket can be opened, the node fails next, with an error that names the setting to correct.
+        let board = StatusBoard::open(configuration, Some(configuration.interface_of(node)));
+        board.map_or(Ok(()), StatusBoard::check_floor)
+    }
 }
 
 /// Runs the node or the process.
@@ -97,7 +108,11 @@ pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyho
         }
         health::this_process().set_node(&process.name);
         let probe = arguments.probe(configuration.nodes.iter().filter(|node| process.hosts(&node.name)))?;
-        return HostProcess::start(application, configuration, &process, probe, arguments.commands)?.run();
+        let host = HostProcess::start(application, configuration, &process, probe, arguments.commands)?;
+        if let Some(node) = host.nodes.values().next() {
+            arguments.check_floor(&host.configuration, &node.entry)?;
+        }
+        return host.run();
     }
     let entry = configuration.node(&arguments.node)?;
     let node = node::NodeArgs {
@@ -106,6 +121,7 @@ pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyho
         with_parent: arguments.with_parent,
     };
     let (probe, started) = (arguments.probe([entry])?, node::args::start_for(schema, &node, entry.role)?);
+    arguments.check_floor(&started.description, &started.node)?;
     probe.watch(&started);
     run_role(application, &started)
 }

@@ -3,8 +3,10 @@
 use crate::Application;
 use crate::init::{DATA_DIRECTORY, count};
 use crate::program_name;
+use crate::restart_delay::RestartDelay;
 use anyhow::Context;
 use cluster::Role;
+use cluster::closure::{EXCHANGE_BELOW_FLOOR, SERVICE_BELOW_FLOOR};
 use cluster::status::Detail;
 use launcher::{EndedNode, LocalCluster, stdout};
 use node::configuration::Durability;
@@ -237,6 +239,14 @@ impl LocalRun {
         if let Some(closure) = self.cluster.board().closure() {
             let next = node::console_name::apply(cluster::closure::NEXT_STEP.to_owned());
             writeln!(stdout(), "The cluster is {closure}. {next}")?;
+        }
+        let is_below_floor =
+            |problem: &String| [EXCHANGE_BELOW_FLOOR, SERVICE_BELOW_FLOOR].contains(&problem.as_str());
+        let nodes = self.cluster.configuration().nodes.iter();
+        if let Some(problem) =
+            nodes.flat_map(|node| self.cluster.board().problems(node.id)).find(is_below_floor)
+        {
+            writeln!(stdout(), "PROBLEM: {problem}")?;
         }
         Ok(())
     }

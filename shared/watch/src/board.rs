@@ -5,6 +5,7 @@
 
 mod behind;
 mod document;
+mod floor;
 mod network;
 mod notices;
 mod settling;

@@ -4,10 +4,12 @@ mod network;
 
 use authentication::credentials::CredentialStore;
 use cluster::Schema;
-use node::Configuration;
 use node::configuration::BackupSchedule;
+use node::{Configuration, NodeEntry};
 use std::io::Write;
+use std::net::UdpSocket;
 use std::path::PathBuf;
+use watch::board::StatusBoard;
 use wire::Nanos;
 
 /// The options of `lockstep check`.
@@ -38,8 +40,22 @@ impl CheckArgs {
         }
         print_warnings(&configuration, &mut launcher::stdout())?;
         configuration.check_exposure(&configuration.nodes)?;
+        check_running_nodes(&configuration)?;
         conclude(&configuration)
     }
+}
+
+/// Fails if nodes of this release could not join the nodes that are running. A machine that is none of the cluster's
+/// hosts, such as the one on which the file is written, sends them nothing.
+fn check_running_nodes(configuration: &Configuration) -> anyhow::Result<()> {
+    let may_be_here =
+        |node: &NodeEntry| node.known_host().is_none_or(|host| UdpSocket::bind((host, 0)).is_ok());
+    if !configuration.nodes.iter().any(may_be_here) {
+        return Ok(());
+    }
+    configuration.follow_names(&[])?;
+    // A host whose network is not set up yet cannot listen, and has no running nodes either.
+    StatusBoard::open(configuration, None).map_or(Ok(()), StatusBoard::check_floor)
 }
 
 fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::io::Result<()> {

@@ -298,6 +298,23 @@ mod tests {
     }
 
     #[test]
+    fn a_node_refuses_to_join_only_an_earlier_release_below_the_floor() {
+        let refusal = |rules, last_upgrade_step: Option<&str>| {
+            let mut cluster = Cluster::new();
+            cluster.report(1_000, 0);
+            for supplement in cluster.board.supplements.values_mut() {
+                supplement.active_rules = Some(wire::Rules(rules));
+                supplement.last_upgrade_step = last_upgrade_step.map(str::to_owned);
+            }
+            cluster.board.check_floor().err().map(|error| error.to_string())
+        };
+        assert!(
+            refusal(9, None).is_some_and(|text| text.contains("`lockstep rules 10` under release 0.6.0"))
+        );
+        assert_eq!([refusal(10, None), refusal(9, Some("rules 10"))], [None, None]);
+    }
+
+    #[test]
     fn a_cluster_settles_under_constant_load() {
         let mut cluster = Cluster::new();
         let mut rounds = 0;

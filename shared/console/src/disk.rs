@@ -8,10 +8,10 @@ use node::disk::{Disk, DiskUsage, FileUsage, Growth, NodeFiles, days_until_full,
 use node::{Clock, Configuration, NodeEntry, Shutdown};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use watch::columns::align;
 use watch::monitor::ClusterMonitor;
 use wire::Nanos;
 
@@ -172,46 +172,25 @@ impl SharedDisk<'_> {
 type Kept<'a> = &'a dyn Fn(&FileUsage) -> Option<String>;
 
 fn table(nodes: &[NodeUsage], kept: Kept<'_>) -> String {
-    let mut table =
-        format!("{:<14} {:<14} {:>10} {:>12}  {}\n", "NODE", "FILES", "SIZE", "GROWTH A DAY", "KEPT");
-    // Writing to a string does not fail, here and below.
+    let mut of_nodes = vec!["NODE\tFILES\tSIZE\tGROWTH A DAY\tKEPT".to_owned()];
     for NodeUsage { name, usage, .. } in nodes {
         match usage {
-            Ok(usage) if usage.files.is_empty() => {
-                let _ = writeln!(table, "{name:<14} none");
-            }
-            Ok(usage) => {
-                for files in &usage.files {
-                    let FileUsage { kind, bytes, per_day, .. } = files;
-                    let kept = kept(files).unwrap_or_default();
-                    let (bytes, per_day) = (size(*bytes), size(*per_day));
-                    let line = format!("{name:<14} {kind:<14} {bytes:>10} {per_day:>12}  {kept}");
-                    let _ = writeln!(table, "{}", line.trim_end());
-                }
-            }
-            Err(reason) => {
-                let _ = writeln!(table, "{name:<14} {reason}");
-            }
+            Ok(usage) if usage.files.is_empty() => of_nodes.push(format!("{name}\t\t\t\tno files")),
+            Ok(usage) => of_nodes.extend(usage.files.iter().map(|files| {
+                let (bytes, per_day, kept) =
+                    (size(files.bytes), size(files.per_day), kept(files).unwrap_or_default());
+                format!("{name}\t{}\t{bytes}\t{per_day}\t{kept}", files.kind)
+            })),
+            Err(reason) => of_nodes.push(format!("{name}\t\t\t\t{reason}")),
         }
     }
-    let _ = writeln!(
-        table,
-        "\n{:<14} {:>10} {:>10} {:>12} {:>10}  NODES",
-        "DISK OF", "SIZE", "FREE", "GROWTH A DAY", "FULL IN"
-    );
+    let mut of_disks = vec!["DISK OF\tSIZE\tFREE\tGROWTH A DAY\tFULL IN\tNODES".to_owned()];
     for shared in disks(nodes) {
-        let SharedDisk { host, disk: Disk { size: total, free, .. }, .. } = shared;
-        let _ = writeln!(
-            table,
-            "{host:<14} {:>10} {:>10} {:>12} {:>10}  {}",
-            size(total),
-            size(free),
-            size(shared.per_day()),
-            time(shared.days_until_full()),
-            shared.nodes.join(", ")
-        );
+        let [total, free, per_day] = [shared.disk.size, shared.disk.free, shared.per_day()].map(size);
+        let (full_in, names) = (time(shared.days_until_full()), shared.nodes.join(", "));
+        of_disks.push(format!("{}\t{total}\t{free}\t{per_day}\t{full_in}\t{names}", shared.host));
     }
-    table
+    format!("{}\n{}", align(of_nodes), align(of_disks))
 }
 
 /// Builds the `--json` output. The field names are part of the released interface.
@@ -303,8 +282,8 @@ mod tests {
         assert_eq!(document["nodes"][3]["unknown"], "no report yet");
         let table = table(&nodes, &kept);
         assert!(table.contains("10 days  logger-1, engine-1\n"), "{table}");
-        assert!(table.contains("logger-1       log               3.0 GiB      4.0 GiB  all\n"), "{table}");
-        assert!(table.contains("web-1          no report yet\n"), "{table}");
+        let has_row = |row: &str| table.lines().any(|line| line.split_whitespace().eq(row.split(' ')));
+        assert!(has_row("logger-1 log 3.0 GiB 4.0 GiB all") && has_row("web-1 no report yet"), "{table}");
     }
 
     #[test]

@@ -6,6 +6,7 @@
 //! failed node is restarted with exponential backoff while the others keep running.
 
 use crate::Application;
+use crate::restart_delay::RestartDelay;
 use anyhow::Context;
 use cluster::Role;
 use node::configuration::ProcessEntry;
@@ -24,12 +25,9 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use watch::board::StatusBoard;
 use wire::Nanos;
 
-/// The initial delay before a failed node is restarted. The delay doubles with each failure up to
-/// `LONGEST_DELAY`, and resets once the node has run for that long.
-const FIRST_DELAY: Nanos = Nanos::SECOND;
-const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// How long a graceful shutdown may take, not counting the time allowed for the leading sequencer and the hot
 /// engine to hand over to their standbys. If nodes are still running after that, the process exits without
 /// waiting for them.
@@ -221,9 +219,9 @@ struct HostedNode {
     state: State,
     /// Set from the node's failure until its next start.
     failure: Option<FailureReport>,
-    /// When the node was last started. `delay` is its most recent restart backoff.
+    /// When the node was last started.
     began: Nanos,
-    delay: Nanos,
+    delay: RestartDelay,
 }
 
 struct HostProcess {
@@ -296,7 +294,7 @@ impl HostProcess {
                     state: State::Ended,
                     failure: None,
                     began: Nanos(0),
-                    delay: Nanos(0),
+                    delay: RestartDelay::default(),
                     entry,
                 };
                 host.nodes.insert(hosted.entry.name.clone(), hosted);
@@ -459,14 +457,9 @@ impl HostProcess {
             node.state = State::Ended;
             return Some(error);
         }
-        let ran_long = now.since(node.began) >= LONGEST_DELAY;
-        node.delay = if ran_long || node.delay == Nanos(0) {
-            FIRST_DELAY
-        } else {
-            Nanos(node.delay.0 * 2).min(LONGEST_DELAY)
-        };
-        node.state = State::Waiting(now.saturating_add(node.delay));
-        let seconds = node.delay.0 / Nanos::SECOND.0;
+        let delay = node.delay.after_failure(now);
+        node.state = State::Waiting(now.saturating_add(delay));
+        let seconds = delay.0 / Nanos::SECOND.0;
         tracing::error!(
             "{name} has ended and is started again in {seconds} s; the others continue: {error:#}"
         );

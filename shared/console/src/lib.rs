@@ -18,6 +18,7 @@ pub mod quarantine;
 pub mod recover;
 pub mod remove_host;
 pub mod replay;
+mod restart_delay;
 pub mod status;
 mod time;
 pub mod up;

@@ -170,32 +170,24 @@ pub fn wal(schema: &'static dyn Schema, arguments: &WalArgs) -> anyhow::Result<(
 }
 
 fn table(states: &[LoggerState<'_>], out: &mut dyn Write) -> anyhow::Result<()> {
-    writeln!(
-        out,
-        "{:<14} {:>12} {:>12} {:>12} {:>9} {:>9}  SNAPSHOTS BEHIND",
-        "LOGGER", "LAST FRAME", "ON DISK", "LAST EVENT", "SEGMENTS", "MIB"
-    )?;
+    let mut rows =
+        vec!["LOGGER\tLAST FRAME\tON DISK\tLAST EVENT\tSEGMENTS\tMIB\tSNAPSHOTS BEHIND".to_owned()];
     for LoggerState { logger, detail, snapshots, .. } in states {
-        match detail {
-            Some(Detail::Logger { acknowledged, synced, events, segments, bytes, .. }) => write!(
-                out,
-                "{:<14} {:>12} {:>12} {:>12} {:>9} {:>9.1}  ",
-                logger.name,
-                acknowledged.seq,
-                synced,
-                events,
-                segments,
-                *bytes as f64 / f64::from(1 << 20)
-            )?,
-            _ => write!(out, "{:<14} silent  ", logger.name)?,
-        }
+        let figures = match detail {
+            Some(Detail::Logger { acknowledged, synced, events, segments, bytes, .. }) => {
+                let mib = *bytes as f64 / f64::from(1 << 20);
+                format!("{}\t{synced}\t{events}\t{segments}\t{mib:.1}", acknowledged.seq)
+            }
+            _ => "silent\t\t\t\t".to_owned(),
+        };
         let numbers = |all: &Vec<SnapshotEntry>| {
             let numbers: Vec<_> = all.iter().map(|one| one.position.seq.to_string()).collect();
             if numbers.is_empty() { "none".to_owned() } else { numbers.join(", ") }
         };
-        writeln!(out, "{}", snapshots.as_ref().map_or("not reached".to_owned(), numbers))?;
+        let snapshots = snapshots.as_ref().map_or("not reached".to_owned(), numbers);
+        rows.push(format!("{}\t{figures}\t{snapshots}", logger.name));
     }
-    Ok(())
+    Ok(write!(out, "{}", watch::columns::align(rows))?)
 }
 
 fn objects(states: &[LoggerState<'_>], out: &mut dyn Write) -> anyhow::Result<()> {

@@ -164,8 +164,7 @@ impl RecoveryMonitor {
 
     /// A table of the loggers.
     fn table(&self, short: &QuorumLoss) -> String {
-        let mut table =
-            format!("{:<16} {:>11} {:>26} {:>12}  \n", "LOGGER", "INCARNATION", "ITS LOG ENDS AT", "SYNCED");
+        let mut rows = vec!["LOGGER\tINCARNATION\tITS LOG ENDS AT\tSYNCED\tVOTE".to_owned()];
         for SurvivingLogger { voter, last } in &short.present {
             let synced = match self.monitor.board.status(voter.node).map(|status| &status.detail) {
                 Some(Detail::Logger { synced, .. }) => synced.to_string(),
@@ -184,27 +183,23 @@ impl RecoveryMonitor {
             };
             let (name, incarnation) = (self.monitor.name(voter.node), voter.incarnation);
             let ends = format!("{} (epoch {})", last.seq, last.epoch);
-            // Writing to a string does not fail.
-            let _ = writeln!(table, "{name:<16} {incarnation:>11} {ends:>26} {synced:>12}  {words}");
+            rows.push(format!("{name}\t{incarnation}\t{ends}\t{synced}\t{words}"));
         }
         for missing in &short.missing {
             let name = self.monitor.name(*missing);
             let votes = short.voters.incarnation_of(*missing);
-            let _ = match (self.earlier_incarnation(*missing, short), votes) {
+            rows.push(match (self.earlier_incarnation(*missing, short), votes) {
                 (Some(runs), Some(votes)) => {
-                    writeln!(
-                        table,
-                        "{name:<16} {runs:>11} runs without its vote, which belongs to incarnation {votes}"
-                    )
+                    format!("{name}\t{runs}\t\t\truns without its vote, which belongs to incarnation {votes}")
                 }
                 (_, Some(_)) => {
                     let failure = self.monitor.board.failure(*missing).map(|failure| format!("; {failure}"));
-                    writeln!(table, "{name:<16} not here; voted{}", failure.unwrap_or_default())
+                    format!("{name}\t\t\t\tnot here; voted{}", failure.unwrap_or_default())
                 }
-                (_, None) => writeln!(table, "{name:<16} unreachable; did not vote"),
-            };
+                (_, None) => format!("{name}\t\t\t\tunreachable; did not vote"),
+            });
         }
-        table
+        watch::columns::align(rows)
     }
 
     /// Explains what may be lost, and what the operator can do instead.
@@ -462,7 +457,11 @@ mod tests {
         let away = short(&state, [Some((1, 70)), None, None]);
         let words = state.explanation(&away);
         assert!(words.contains("Start logger-2, logger-3") && words.contains("two histories"), "{words}");
-        assert!(state.table(&away).contains("logger-3         not here; voted"), "{}", state.table(&away));
+        let table = state.table(&away);
+        assert!(
+            table.lines().any(|row| row.starts_with("logger-3 ") && row.contains("not here; voted")),
+            "{table}"
+        );
         let half = short(&state, [Some((2, 70)), Some((2, 60)), None]);
         assert!(
             state.explanation(&half).contains("logger-3: not here, and may hold more"),

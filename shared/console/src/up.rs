@@ -22,10 +22,6 @@ use wire::Nanos;
 const PRINT_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// How often the nodes are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The initial delay before an exited node is restarted. It doubles each time that the node exits again soon
-/// afterwards, up to `MAX_DELAY`.
-const FIRST_DELAY: Nanos = Nanos::SECOND;
-const MAX_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// How long a quorum loss must persist before it is shown, since supervisors also report one while loggers
 /// are still starting.
 const LOSS_DELAY: Nanos = Nanos(3 * Nanos::SECOND.0);
@@ -328,8 +324,7 @@ impl LocalRun {
 /// Schedules the restarts of exited nodes, with exponential backoff.
 #[derive(Debug, Default)]
 struct Restarts {
-    /// Each node's last backoff delay, and the time at which it expires.
-    delays: BTreeMap<String, (Nanos, Nanos)>,
+    delays: BTreeMap<String, RestartDelay>,
     waiting: Vec<(Nanos, NodeEntry)>,
 }
 
@@ -340,13 +335,8 @@ impl Restarts {
         if ended.status.code() == Some(i32::from(EXIT_MISCONFIGURED)) {
             return None;
         }
-        let last = self.delays.get(&ended.node.name);
-        // Reset the backoff if the node ran for at least `MAX_DELAY`.
-        let again = last.filter(|(_, over)| now.since(*over) < MAX_DELAY);
-        let delay = again.map_or(FIRST_DELAY, |(delay, _)| Nanos(delay.0 * 2).min(MAX_DELAY));
-        let over = now.saturating_add(delay);
-        self.delays.insert(ended.node.name.clone(), (delay, over));
-        self.waiting.push((over, ended.node.clone()));
+        let delay = self.delays.entry(ended.node.name.clone()).or_default().after_failure(now);
+        self.waiting.push((now.saturating_add(delay), ended.node.clone()));
         Some(delay)
     }
 
@@ -397,8 +387,8 @@ mod tests {
             assert_eq!(restarts.due(now).len(), 1);
         }
         assert_eq!(delays, [1, 2, 4, 8, 16, 32, 60, 60]);
-        now = now.saturating_add(MAX_DELAY);
-        assert_eq!(restarts.handle(now, &ended(1)), Some(FIRST_DELAY));
+        now = now.saturating_add(Nanos(60 * Nanos::SECOND.0));
+        assert_eq!(restarts.handle(now, &ended(1)), Some(Nanos::SECOND));
         assert_eq!(restarts.handle(now, &ended(EXIT_MISCONFIGURED)), None);
     }
 }

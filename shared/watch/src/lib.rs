@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   board    the status of every node: as a table, as JSON, and until the cluster has settled
+//!   columns  aligns the tables that consoles print
 //!   events   failovers, silent nodes, restarts and disputes, detected from status and control messages
 //!   monitor  a connection to a cluster, for a console
 //! ```
@@ -12,5 +13,6 @@
 #![forbid(unsafe_code)]
 
 pub mod board;
+pub mod columns;
 pub mod events;
 pub mod monitor;

@@ -129,13 +129,10 @@ pub(super) fn hot_engine<'a>(
 fn table(usage: &[LimitUsage]) -> String {
     let line = |LimitUsage { name, used, value }: &LimitUsage| {
         let percent = u64::from(*used) * 100 / u64::from(*value).max(1);
-        format!("{name:<16} {used:>10} {value:>10} {percent:>5} %\n")
+        format!("{name}\t{used}\t{value}\t{percent} %")
     };
-    let lines: String = usage.iter().map(line).collect();
-    format!(
-        "{:<16} {:>10} {:>10} {:>7}\n{lines}Trades are kept up to their limit, so it is no sign of a shortage. ledger_accounts and holds grow with names.\nTo raise one: lockstep raise-limit NAME VALUE\n",
-        "LIMIT", "USED", "OF", "FULL"
-    )
+    watch::columns::align(["LIMIT\tUSED\tOF\tFULL".to_owned()].into_iter().chain(usage.iter().map(line)))
+        + "Trades are kept up to their limit, so it is no sign of a shortage. ledger_accounts and holds grow with names.\nTo raise one: lockstep raise-limit NAME VALUE\n"
 }
 
 /// `lockstep limits ACCOUNT`.

@@ -5,7 +5,6 @@ use anyhow::{Context, bail, ensure};
 use cluster::{OperatorSignature, SignedInstruction};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair};
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -43,7 +42,7 @@ pub fn write_new_key(name: OperatorName, path: &Path) -> anyhow::Result<String> 
     let text = Zeroizing::new(format!(
         "# The key of the operator \"{}\". Anyone with this file can operate the cluster under that name.\n{}\n",
         name,
-        *hexadecimal(document.as_ref())
+        *Zeroizing::new(hex::encode(document))
     ));
     let mut file = File::options()
         .write(true)
@@ -52,8 +51,8 @@ pub fn write_new_key(name: OperatorName, path: &Path) -> anyhow::Result<String> 
         .open(path)
         .with_context(|| format!("cannot write the new file {}", path.display()))?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).context("cannot write the key")?;
-    let (name, public) = (toml::Value::from(name.to_string()), hexadecimal(pair.public_key().as_ref()));
-    Ok(format!("[[operator]]\nname = {name}\nkey = \"{}\"\n", *public))
+    let (name, public) = (toml::Value::from(name.to_string()), hex::encode(pair.public_key()));
+    Ok(format!("[[operator]]\nname = {name}\nkey = \"{public}\"\n"))
 }
 
 /// Adds this operator's signature.
@@ -80,26 +79,11 @@ fn read(path: &Path) -> anyhow::Result<Ed25519KeyPair> {
         .with_context(|| format!("{shown} holds no key: `lockstep operator` makes one"))
 }
 
-fn hexadecimal(bytes: &[u8]) -> Zeroizing<String> {
-    // Allocate the full size up front, since a reallocation would leave an unzeroed copy of the key in
-    // memory.
-    let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
-    for byte in bytes {
-        // Writing to a string does not fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
-}
-
 fn bytes(text: &str) -> Option<Zeroizing<Vec<u8>>> {
     let text = text.trim();
-    if text.is_empty() || !text.is_ascii() || !text.len().is_multiple_of(2) {
-        return None;
-    }
-    let mut bytes = Zeroizing::new(Vec::with_capacity(text.len() / 2));
-    for at in (0..text.len()).step_by(2) {
-        bytes.push(u8::from_str_radix(&text[at..at + 2], 16).ok()?);
-    }
+    // Decoding in place leaves no copy of the key in memory.
+    let mut bytes = Zeroizing::new(vec![0; text.len() / 2]);
+    hex::decode_to_slice(text, &mut bytes).ok()?;
     Some(bytes)
 }
 

@@ -4,7 +4,6 @@ use super::{SILENCE_TIMEOUT, StatusBoard};
 use cluster::links::Link;
 use node::TcpLink;
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 use wire::Nanos;
 
 /// One direction between two hosts.
@@ -45,11 +44,10 @@ impl StatusBoard {
     #[must_use]
     pub fn network_table(&self, now: Nanos) -> String {
         let directions = self.directions(now);
-        let Some(width) = directions.iter().map(|direction| direction.from.len().max("FROM".len())).max()
-        else {
+        if directions.is_empty() {
             return "this cluster has one host".to_owned();
-        };
-        let mut table = format!("{:<width$}  {:<width$}  {:<15}  UDP\n", "FROM", "TO", "TCP ROUND TRIP");
+        }
+        let mut rows = vec!["FROM\tTO\tTCP ROUND TRIP\tUDP".to_owned()];
         for Direction { from, to, udp, tcp } in directions {
             let tcp = match tcp.map(|link| link.micros) {
                 None => "no report".to_owned(),
@@ -66,10 +64,9 @@ impl StatusBoard {
                     format!("{loss} % lost, {longest} bytes pass{blocked}")
                 }
             };
-            // Writing to a string does not fail.
-            let _ = writeln!(table, "{from:<width$}  {to:<width$}  {tcp:<15}  {udp}");
+            rows.push(format!("{from}\t{to}\t{tcp}\t{udp}"));
         }
-        table
+        crate::columns::align(rows)
     }
 
     /// The connectivity between hosts, for the JSON status document. Unreported values are null.

@@ -1,6 +1,7 @@
 //! Renders the status of a cluster as a human-readable table.
 
 use super::{NodeState, SILENCE_TIMEOUT, StatusBoard};
+use crate::columns::align;
 use cluster::status::{Detail, Status};
 use cluster::{Dispute, Disputes, FencedEngine};
 use std::fmt::Write as _;
@@ -10,42 +11,14 @@ impl StatusBoard {
     /// The table of `lockstep status`: a line for each node, then the disputes between engines.
     #[must_use]
     pub fn table(&self, now: Nanos) -> String {
-        let mut table = format!(
-            "{:<14} {:<10} {:>5} {:>12} {:>8} {:>9}  {}\n",
-            "NODE", "ROLE", "EPOCH", "POSITION", "LAG", "PER S", "DETAIL"
-        );
-        let problems = |node: NodeId| -> String {
-            self.problems(node).iter().map(|problem| format!("PROBLEM: {problem}; ")).collect()
-        };
+        let header = "NODE\tROLE\tEPOCH\tPOSITION\tLAG\tPER S\tDETAIL".to_owned();
+        let rows = self
+            .configuration
+            .nodes
+            .iter()
+            .map(|node| format!("{}\t{}\t{}", node.name, node.role, self.cells(node.id, now)));
+        let mut table = align([header].into_iter().chain(rows));
         // Writing to a string does not fail, here and below.
-        for node in &self.configuration.nodes {
-            let _ = match self.nodes.get(&node.id) {
-                _ if self.failure(node.id).is_some() => {
-                    let failure = self.failure(node.id).unwrap_or_default();
-                    writeln!(table, "{:<14} {:<10} PROBLEM: {failure}", node.name, node.role)
-                }
-                None => writeln!(table, "{:<14} {:<10} no report yet", node.name, node.role),
-                Some(known) if now.since(known.heard_at) > SILENCE_TIMEOUT => {
-                    let silent = now.since(known.heard_at).0 / 1_000_000_000;
-                    writeln!(
-                        table,
-                        "{:<14} {:<10} SILENT for {silent} s, last at {}",
-                        node.name, node.role, known.status.position.seq
-                    )
-                }
-                Some(NodeState { status, rate, .. }) => writeln!(
-                    table,
-                    "{:<14} {:<10} {:>5} {:>12} {:>8} {:>9}  {}",
-                    node.name,
-                    node.role,
-                    status.epoch,
-                    status.position.seq,
-                    status.lag.max(self.behind(node.id).unwrap_or(0)),
-                    rate,
-                    problems(node.id) + &detail(status, |id| self.name(id))
-                ),
-            };
-        }
         for node in &self.configuration.nodes {
             for warning in self.warnings(node.id) {
                 let _ = writeln!(table, "WARNING: {}: {warning}", node.name);
@@ -95,6 +68,25 @@ impl StatusBoard {
             let _ = writeln!(table, "{peer} IS NOT UNDERSTOOD: {error}");
         }
         table
+    }
+
+    /// The cells of a node's row, from its epoch on.
+    fn cells(&self, node: NodeId, now: Nanos) -> String {
+        match (self.failure(node), self.nodes.get(&node)) {
+            (Some(failure), _) => format!("\t\t\t\tPROBLEM: {failure}"),
+            (None, None) => "\t\t\t\tno report yet".to_owned(),
+            (None, Some(known)) if now.since(known.heard_at) > SILENCE_TIMEOUT => {
+                let silent = now.since(known.heard_at).0 / Nanos::SECOND.0;
+                format!("\t\t\t\tSILENT for {silent} s, last at {}", known.status.position.seq)
+            }
+            (None, Some(NodeState { status, rate, .. })) => {
+                let lag = status.lag.max(self.behind(node).unwrap_or(0));
+                let problems: String =
+                    self.problems(node).iter().map(|problem| format!("PROBLEM: {problem}; ")).collect();
+                let detail = detail(status, |id| self.name(id));
+                format!("{}\t{}\t{lag}\t{rate}\t{problems}{detail}", status.epoch, status.position.seq)
+            }
+        }
     }
 
     /// The warnings that a node reports: faults that do not stop it from working.

@@ -81,23 +81,7 @@ fn decision(line: &str) -> Option<Decision> {
 
 /// Nanoseconds since the Unix epoch of a timestamp such as `2026-11-21T12:45:58.123456Z`.
 fn parse_timestamp(text: &str) -> Option<Nanos> {
-    let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
-    let number = |text: Option<&str>| text?.parse::<u64>().ok();
-    let mut date = date.split('-');
-    let (year, month, day) = (number(date.next())?, number(date.next())?, number(date.next())?);
-    let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    let mut time = time.split(':');
-    let (hour, minute, second) = (number(time.next())?, number(time.next())?, number(time.next())?);
-    if !(1970..10_000).contains(&year) || !(1..=12).contains(&month) || day == 0 || fraction.len() > 9 {
-        return None;
-    }
-    // Days from 0000-03-01: a year that begins in March has its leap day at its end.
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 1;
-    // From there to 1970-01-01.
-    let seconds = ((days - 719_468) * 24 + hour) * 3_600 + minute * 60 + second;
-    let nanos = fraction.parse::<u64>().ok()? * 10_u64.pow(9 - u32::try_from(fraction.len()).ok()?);
-    Some(Nanos(seconds * Nanos::SECOND.0 + nanos))
+    u64::try_from(text.parse::<jiff::Timestamp>().ok()?.as_nanosecond()).ok().map(Nanos)
 }
 
 /// The log messages of an engine that begins a snapshot, and of one that writes none any more.
@@ -143,13 +127,6 @@ mod tests {
             None
         );
         assert_eq!(decision("no timestamp: epoch granted"), None);
-    }
-
-    #[test]
-    fn leap_days_are_counted() {
-        assert_eq!(parse_timestamp("1970-01-01T00:00:00Z"), Some(Nanos(0)));
-        assert_eq!(parse_timestamp("2000-02-29T00:00:00.5Z"), Some(Nanos(951_782_400_500_000_000)));
-        assert_eq!(parse_timestamp("2024-03-01T00:00:00Z"), Some(Nanos(1_709_251_200_000_000_000)));
     }
 
     #[test]

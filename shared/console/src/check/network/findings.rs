@@ -1,7 +1,5 @@
 //! Encodes the probes of `lockstep check --network` and evaluates those received. The module does no I/O.
 
-use std::fmt::Write as _;
-
 const MAGIC: [u8; 4] = *b"LSP1";
 /// The host index in a probe that means "unknown".
 const UNKNOWN: u8 = u8::MAX;
@@ -99,8 +97,7 @@ impl Findings {
     /// Formats a table with one line per other host, showing whether unicast and multicast work in each
     /// direction.
     pub(super) fn table(&self) -> String {
-        let width = self.hosts.iter().map(String::len).max().unwrap_or(0).max("HOST".len());
-        let mut table = format!("{:<width$}  {:<12}MULTICAST\n", "HOST", "UNICAST");
+        let mut rows = vec!["HOST\tUNICAST\tMULTICAST".to_owned()];
         for host in self.links() {
             let [unicast, multicast] = [Way::Unicast, Way::Multicast].map(|way| {
                 match (self.from[host][way as usize], self.to[host][way as usize]) {
@@ -110,10 +107,9 @@ impl Findings {
                     _ => "yes",
                 }
             });
-            // Writing to a string does not fail.
-            let _ = writeln!(table, "{:<width$}  {unicast:<11} {multicast}", self.hosts[host]);
+            rows.push(format!("{}\t{unicast}\t{multicast}", self.hosts[host]));
         }
-        table
+        watch::columns::align(rows)
     }
 }
 
@@ -147,8 +143,7 @@ mod tests {
         assert_eq!(tunnel.verdict(), Verdict { has_multicast: false, longest: 512 });
         let snooping = find(|way, _, to, _| way == Way::Unicast || to != 2);
         assert!(
-            !snooping.verdict().has_multicast
-                && snooping.table().ends_with("c     yes         only from it\n")
+            !snooping.verdict().has_multicast && snooping.table().ends_with("c     yes      only from it\n")
         );
         assert_eq!(find(|_, _, to, _| to != 1).silent(), ["b"]);
     }

@@ -6,7 +6,7 @@
 
 mod flow;
 
-use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced, StateMachine};
+use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
 use flow::{CLIENTS, CommandReceiver, Flow, FlowCommand, Mix, REALISTIC};
 use identifiers::{Directory, DiskFile, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds};
 use rustix::time::{ClockId, clock_gettime};
@@ -64,7 +64,7 @@ impl Engine {
         let extension = ids.map(|ids| CommandExtension::Checked { ids, possible_resend: false });
         self.sink.begin(at, timestamp);
         let input = Sequenced { at, timestamp, source, incarnation, command };
-        self.exchange.apply_extended(&input, extension, &mut self.sink);
+        self.exchange.execute(&input, extension, wire::Attachments::NONE, &mut self.sink);
         for bytes in self.sink.iter() {
             self.events.extend_from_slice(bytes);
             self.ends.push(self.events.len());
@@ -77,7 +77,7 @@ impl Engine {
             for next in next {
                 if let Some((command, _)) = batch.get(next) {
                     let seq = Seq(self.seq + 1 + (next - at) as u64);
-                    self.exchange.announce(seq, &command.command());
+                    self.exchange.announce_command(seq, &command.command());
                 }
             }
             self.apply(command.command(), *ids);

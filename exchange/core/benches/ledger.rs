@@ -4,7 +4,7 @@
 
 #![allow(clippy::print_stdout)]
 
-use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced, StateMachine};
+use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use rustix::time::{ClockId, clock_gettime};
@@ -80,7 +80,7 @@ impl Ledger {
         let input = self.next_input(*command);
         // The gateway's index has seen all of the log.
         let checked = CommandExtension::LedgerId(LedgerIdCheck::unused_up_to(Seq(self.seq - 1)));
-        self.exchange.apply_extended(&input, Some(checked), &mut self.sink);
+        self.exchange.execute(&input, Some(checked), wire::Attachments::NONE, &mut self.sink);
     }
 
     #[inline]
@@ -114,7 +114,7 @@ impl Ledger {
         let command = ExtraCommand::LedgerBatch(&LedgerBatch { session: SESSION, client_seq: 3, token: 0 });
         for attached in batches {
             let input = self.next_input(Command::Tick(&Tick {}));
-            self.exchange.apply_extra(&input, command, attached.get(), &mut self.sink);
+            self.exchange.execute_extra(&input, command, attached.get(), &mut self.sink);
         }
     }
 
@@ -124,7 +124,7 @@ impl Ledger {
         for (at, transfer) in transfers.iter().enumerate() {
             if let Some(next) = transfers.get(at + LOOKAHEAD) {
                 let seq = Seq(self.seq + 1 + LOOKAHEAD as u64);
-                self.exchange.announce(seq, &Command::TransferMoney(next));
+                self.exchange.announce_command(seq, &Command::TransferMoney(next));
             }
             self.apply(&Command::TransferMoney(transfer));
         }

@@ -3,8 +3,8 @@
 
 #![allow(clippy::disallowed_methods, clippy::print_stdout, clippy::print_stderr)]
 
-#[path = "flow/current.rs"]
-mod current;
+#[path = "flow/all_features.rs"]
+mod all_features;
 mod flow;
 #[path = "flow/instructions.rs"]
 mod instructions;

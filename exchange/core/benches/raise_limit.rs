@@ -3,7 +3,7 @@
 
 #![allow(clippy::print_stdout)]
 
-use exchange::{EventSink, Exchange, Limits, RULES, Sequenced, StateMachine};
+use exchange::{EventSink, Exchange, Limits, RULES, Sequenced};
 use hdrhistogram::Histogram;
 use rustix::time::{ClockId, clock_gettime};
 use wire::command::{
@@ -60,8 +60,8 @@ impl Engine {
         let timestamp = Nanos(self.seq);
         self.sink.begin(at, timestamp);
         let (source, incarnation) = (NodeId(1), Incarnation(1));
-        self.exchange
-            .apply(&Sequenced { at, timestamp, source, incarnation, command: *command }, &mut self.sink);
+        let input = Sequenced { at, timestamp, source, incarnation, command: *command };
+        self.exchange.execute(&input, None, wire::Attachments::NONE, &mut self.sink);
     }
 
     fn order(&mut self, number: u64, price: i64) {

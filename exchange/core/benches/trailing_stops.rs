@@ -5,7 +5,7 @@
 
 mod flow;
 
-use exchange::{Limits, StateMachine};
+use exchange::Limits;
 use flow::{BenchExchange, FlowCommand, MIDDLE};
 use std::process::Command;
 use wire::command::{Checks, NewOrder, OrderType, Side, Terms, TimeInForce};
@@ -47,7 +47,7 @@ fn execute(stops: i64) {
                 (OrderType::Stop, TimeInForce::GoodTillCancel);
             let trail = AttachmentBuffer::of(&Trail { ticks, basis_points, tick: Price(0) });
             let (input, _) = venue.next_input(wire::Command::NewOrder(&stop));
-            venue.exchange.apply_attached(&input, None, trail.get(), &mut venue.sink);
+            venue.exchange.execute(&input, None, trail.get(), &mut venue.sink);
         }
     }
     let [offers, takers] = [Side::Sell, Side::Buy].map(|side| {

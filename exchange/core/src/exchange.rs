@@ -17,7 +17,6 @@ use crate::instruments::{Instruments, MatchingTerms};
 use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
-use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
 use crate::orders::echoes::EchoId;
 use crate::orders::echoes::{Echoes, StringSource};
@@ -31,14 +30,14 @@ use crate::orders::trades::Trades;
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
 use crate::quotes::protection::Protections;
+use crate::sequenced::Sequenced;
 use crate::sessions::disconnects::Disconnects;
 use crate::sessions::{Owner, Sessions, has_fix_number};
-use crate::sink::EventSink;
-use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
+use app::EventSink;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
 use std::collections::BTreeSet;
-use std::io::{self, Read, Write};
+
 use wire::attachment::Renumber;
 use wire::batch::RecalledId;
 use wire::command::{
@@ -443,7 +442,7 @@ impl Exchange {
 
     /// Fires the timers that are due by the command's timestamp: order expiry, hold expiry, cancel on
     /// disconnect, the next slice of a mass cancel, the end of auction calls, and the timers of contracts.
-    #[inline]
+    #[inline(always)]
     fn end_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
         if self.expiries.next().is_some_and(|next| next.at <= now) {
@@ -464,9 +463,65 @@ impl Exchange {
         }
     }
 
+    /// Executes one command and writes its events into `events`. `extension` and `attachments` are what
+    /// follows the command's body in its frame. The command must not activate rules above [`RULES`].
+    #[inline(always)]
+    pub fn execute(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        let own_id = match extension {
+            Some(CommandExtension::Checked { ids, possible_resend: false }) => Some(ids.own),
+            None => Some(IdCheck::default()),
+            Some(_) => None,
+        };
+        match own_id {
+            Some(own_id)
+                if attachments.is_empty() && self.uses_fast_path() && !self.is_any_due(input.timestamp) =>
+            {
+                self.evict_cl_ord_ids();
+                if !self.execute_fast(input, own_id, events) {
+                    self.execute_general(input, extension, attachments, events, Upkeep::Done, false);
+                }
+            }
+            _ => self.execute_general(input, extension, attachments, events, Upkeep::Due, false),
+        }
+        self.free_noted_holdings();
+        crate::audit::after_command(self, input);
+    }
+
+    /// Like [`Exchange::execute`], for a command that waited too long before it was sequenced; see
+    /// [`crate::orders::age`].
+    #[cold]
+    pub(crate) fn execute_too_old(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        self.execute_general(input, extension, attachments, events, Upkeep::Due, true);
+        self.free_noted_holdings();
+        crate::audit::after_command(self, input);
+    }
+
+    /// Runs the housekeeping that precedes every command.
+    #[inline(always)]
+    fn run_upkeep(&mut self, context: &mut CommandContext<'_>) {
+        if self.has_moving_entries {
+            self.move_index_entries();
+        }
+        self.end_due(context);
+        self.free_noted_holdings();
+        self.evict_cl_ord_ids();
+    }
+
     /// Executes a command on the general path, which handles everything that the fast path does not.
     #[inline(never)]
-    fn execute(
+    fn execute_general(
         &mut self,
         input: &Sequenced<'_>,
         extension: Option<CommandExtension<'_>>,
@@ -483,12 +538,7 @@ impl Exchange {
             ..CommandContext::new(input, events)
         };
         if upkeep == Upkeep::Due {
-            if self.has_moving_entries {
-                self.move_index_entries();
-            }
-            self.end_due(context);
-            self.free_noted_holdings();
-            self.evict_cl_ord_ids();
+            self.run_upkeep(context);
         }
         if self.rules.has_attachments() {
             context.attachments = attachments;
@@ -635,11 +685,101 @@ impl Exchange {
         self.attribute_command(AnyCommand::Base(input.command), context);
     }
 
+    /// Like [`Exchange::execute`], for an `ExtraCommand`. The command in `input` is ignored.
+    pub fn execute_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: ExtraCommand<'_>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        // `ResetTime` takes effect even if its four-eyes approval, checked below, was withdrawn in the
+        // meantime: the sequencer has already turned its clock back, and the exchange must follow.
+        if let ExtraCommand::ResetTime(_) = command {
+            self.reset_time(input.timestamp);
+        }
+        // The timers' events are checked apart from the command's, and echo none of its attachments.
+        let timers = &mut CommandContext::new(input, events);
+        self.run_upkeep(timers);
+        self.check_changed_calls(timers);
+        self.free_noted_holdings();
+        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        let now = context.timestamp;
+        match command {
+            _ if AnyCommand::Extra(command).since() > self.rules.max(Rules(6)) => {
+                reject_extra(command.kind(), RejectReason::OutOfRange, context);
+            }
+            _ if !self.take_approval(context) => reject_extra(command.kind(), RejectReason::TooLate, context),
+            ExtraCommand::Propose(body) => {
+                self.execute_settings(body, body.act, context, |exchange, body| exchange.propose(body, now));
+            }
+            ExtraCommand::WithdrawProposal(body) => {
+                self.execute_settings(body, body.act, context, Self::withdraw_proposal);
+            }
+            ExtraCommand::SetCustomerTerms(body) => {
+                self.execute_settings(body, body.act, context, Self::set_customer_terms);
+            }
+            ExtraCommand::SetCustomerLimits(body) => {
+                self.execute_settings(body, body.act, context, Self::set_customer_limits);
+            }
+            ExtraCommand::SetReference(command) => self.set_reference(command, context),
+            ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
+            ExtraCommand::AuditNote(note) => self.announce_executed(note, note.act, context),
+            ExtraCommand::VoidHold(command) => self.void_hold(command, context),
+            ExtraCommand::CreateKey(command) => self.create_key(command, context),
+            ExtraCommand::RevokeKey(command) => self.revoke_key(command, context),
+            ExtraCommand::TrustSession(command) => self.trust_session(command, context),
+            ExtraCommand::CreateCustomer(command) => self.create_customer(command, context),
+            ExtraCommand::OpenAccountFor(command) => self.open_account_for(command, context),
+            ExtraCommand::SetSession(command) => self.set_session(command, context),
+            ExtraCommand::SetFeeTier(command) => self.set_fee_tier(command, context),
+            ExtraCommand::SetMarket(command) => self.set_market(command, context),
+            ExtraCommand::ListContract(body) => {
+                let done = self.list_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::EndContract(body) => {
+                let done = self.end_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::SettleContract(body) => {
+                let done = self.settle_contract(body, context);
+                self.confirm(body, body.act, done, context);
+            }
+            ExtraCommand::NextSlice(body) => {
+                self.report_next_slice(body.after, context);
+                self.settle_next_slice(body.after, context);
+            }
+            ExtraCommand::SetMaxOrderAge(body) => self.max_order_age = body.limit,
+            ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
+            // If the active rules version has no ledger batches, the command is ignored. No rejection is
+            // needed, because gateways send no batches under such a version.
+            ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
+                self.execute_batch(batch, false, context)
+            }
+            ExtraCommand::MassQuote(quote) if self.rules.has_quotes() => {
+                self.mass_quote(quote, None, context)
+            }
+            _ => {}
+        }
+        self.attribute_command(AnyCommand::Extra(command), context);
+        self.check_changed_calls(context);
+        self.free_noted_holdings();
+        crate::audit::after_command(self, input);
+    }
+
     /// For an operator's command, attaches its `Receipt` (which identifies the operator's request) and a copy
     /// of the command to the last event that it produced, because the audit trail is built from events alone.
+    #[inline(always)]
     pub(crate) fn attribute_command(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
-        let is_operators = context.sender.gateway == wire::OPERATORS && command.from_operator();
-        if !is_operators || !self.rules.audits_operators() {
+        if context.sender.gateway == wire::OPERATORS {
+            self.attribute_to_operator(command, context);
+        }
+    }
+
+    #[cold]
+    fn attribute_to_operator(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
+        if !command.from_operator() || !self.rules.audits_operators() {
             self.return_receipt(context);
             return;
         }
@@ -661,8 +801,8 @@ impl Exchange {
     /// Copies an operator command's `Receipt` attachment and its four-eyes approval, if it has them, to the
     /// last event that the command produced.
     fn return_receipt(&self, context: &mut CommandContext<'_>) {
-        let is_returned = context.sender.gateway == wire::OPERATORS && self.rules.has_attachments();
-        if let Some(receipt) = is_returned.then(|| context.attachments.value::<Receipt>()).flatten() {
+        if let Some(receipt) = context.attachments.value::<Receipt>().filter(|_| self.rules.has_attachments())
+        {
             context.events.add_to_last(&receipt);
         }
         if let Some(approval) = self.approval(context) {
@@ -718,198 +858,5 @@ impl Exchange {
             attached.add_bytes(AttachmentKind::Executed, &[&[B::KIND as u8], command.as_bytes()].concat());
             attached.add_bytes(AttachmentKind::Instruction, instruction);
         });
-    }
-}
-
-impl StateMachine for Exchange {
-    const SNAPSHOT_VERSION: u32 = SNAPSHOT_VERSION;
-
-    fn knows(&self, input: &Sequenced<'_>) -> Result<(), UnknownRules> {
-        match input.command {
-            Command::RulesVersion(version) if { version.rules } > RULES => {
-                Err(UnknownRules { asked: version.rules, known: RULES })
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn apply(&mut self, input: &Sequenced<'_>, events: &mut EventSink) {
-        self.apply_extended(input, None, events);
-    }
-
-    #[inline]
-    fn apply_extended(
-        &mut self,
-        input: &Sequenced<'_>,
-        extension: Option<CommandExtension<'_>>,
-        events: &mut EventSink,
-    ) {
-        self.apply_attached(input, extension, Attachments::NONE, events);
-    }
-
-    #[inline(always)]
-    fn apply_attached(
-        &mut self,
-        input: &Sequenced<'_>,
-        extension: Option<CommandExtension<'_>>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        let own_id = match extension {
-            Some(CommandExtension::Checked { ids, possible_resend: false }) => Some(ids.own),
-            None => Some(IdCheck::default()),
-            Some(_) => None,
-        };
-        match own_id {
-            Some(own_id)
-                if attachments.is_empty() && self.uses_fast_path() && !self.is_any_due(input.timestamp) =>
-            {
-                self.evict_cl_ord_ids();
-                if !self.execute_fast(input, own_id, events) {
-                    self.execute(input, extension, attachments, events, Upkeep::Done, false);
-                }
-            }
-            _ => self.execute(input, extension, attachments, events, Upkeep::Due, false),
-        }
-        self.free_noted_holdings();
-        crate::audit::after_command(self, input);
-    }
-
-    #[inline(always)]
-    fn max_request_age(&self) -> Nanos {
-        self.max_order_age
-    }
-
-    #[cold]
-    fn apply_too_old(
-        &mut self,
-        input: &Sequenced<'_>,
-        extension: Option<CommandExtension<'_>>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        self.execute(input, extension, attachments, events, Upkeep::Due, true);
-        self.free_noted_holdings();
-        crate::audit::after_command(self, input);
-    }
-
-    fn apply_extra(
-        &mut self,
-        input: &Sequenced<'_>,
-        command: ExtraCommand<'_>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        // `ResetTime` takes effect even if its four-eyes approval, checked below, was withdrawn in the
-        // meantime: the sequencer has already turned its clock back, and the exchange must follow.
-        if let ExtraCommand::ResetTime(_) = command {
-            self.reset_time(input.timestamp);
-        }
-        self.apply(input, events);
-        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
-        let now = context.timestamp;
-        match command {
-            _ if AnyCommand::Extra(command).since() > self.rules.max(Rules(6)) => {
-                reject_extra(command.kind(), RejectReason::OutOfRange, context);
-            }
-            _ if !self.take_approval(context) => reject_extra(command.kind(), RejectReason::TooLate, context),
-            ExtraCommand::Propose(body) => {
-                self.execute_settings(body, body.act, context, |exchange, body| exchange.propose(body, now));
-            }
-            ExtraCommand::WithdrawProposal(body) => {
-                self.execute_settings(body, body.act, context, Self::withdraw_proposal);
-            }
-            ExtraCommand::SetCustomerTerms(body) => {
-                self.execute_settings(body, body.act, context, Self::set_customer_terms);
-            }
-            ExtraCommand::SetCustomerLimits(body) => {
-                self.execute_settings(body, body.act, context, Self::set_customer_limits);
-            }
-            ExtraCommand::SetReference(command) => self.set_reference(command, context),
-            ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
-            ExtraCommand::AuditNote(note) => self.announce_executed(note, note.act, context),
-            ExtraCommand::VoidHold(command) => self.void_hold(command, context),
-            ExtraCommand::CreateKey(command) => self.create_key(command, context),
-            ExtraCommand::RevokeKey(command) => self.revoke_key(command, context),
-            ExtraCommand::TrustSession(command) => self.trust_session(command, context),
-            ExtraCommand::CreateCustomer(command) => self.create_customer(command, context),
-            ExtraCommand::OpenAccountFor(command) => self.open_account_for(command, context),
-            ExtraCommand::SetSession(command) => self.set_session(command, context),
-            ExtraCommand::SetFeeTier(command) => self.set_fee_tier(command, context),
-            ExtraCommand::SetMarket(command) => {
-                self.set_market(command, context);
-                crate::audit::after_command(self, input);
-            }
-            ExtraCommand::ListContract(body) => {
-                let done = self.list_contract(body, context);
-                self.confirm(body, body.act, done, context);
-            }
-            ExtraCommand::EndContract(body) => {
-                let done = self.end_contract(body, context);
-                self.confirm(body, body.act, done, context);
-            }
-            ExtraCommand::SettleContract(body) => {
-                let done = self.settle_contract(body, context);
-                self.confirm(body, body.act, done, context);
-            }
-            ExtraCommand::NextSlice(body) => {
-                self.report_next_slice(body.after, context);
-                self.settle_next_slice(body.after, context);
-            }
-            ExtraCommand::SetMaxOrderAge(body) => self.max_order_age = body.limit,
-            ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
-            // If the active rules version has no ledger batches, the command is ignored. No rejection is
-            // needed, because gateways send no batches under such a version.
-            ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
-                self.execute_batch(batch, false, context);
-                crate::audit::after_command(self, input);
-            }
-            ExtraCommand::MassQuote(quote) if self.rules.has_quotes() => {
-                self.mass_quote(quote, None, context);
-                crate::audit::after_command(self, input);
-            }
-            _ => {}
-        }
-        self.attribute_command(AnyCommand::Extra(command), context);
-        self.check_changed_calls(context);
-        self.free_noted_holdings();
-    }
-
-    fn skip_extra(
-        &mut self,
-        input: &Sequenced<'_>,
-        command: ExtraCommand<'_>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
-        let (kind, reason) = (command.kind() as u8, RejectReason::Quarantined);
-        match command {
-            ExtraCommand::LedgerBatch(batch) => self.execute_batch(batch, true, context),
-            ExtraCommand::MassQuote(quote) => self.mass_quote(quote, Some(reason), context),
-            _ => context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] }),
-        }
-    }
-
-    #[inline(always)]
-    fn announce(&mut self, seq: Seq, command: &Command<'_>) {
-        self.announce_command(seq, command);
-    }
-
-    fn skip(&mut self, input: &Sequenced<'_>, events: &mut EventSink) {
-        self.skip_command(input, Attachments::NONE, events);
-    }
-
-    fn skip_attached(&mut self, input: &Sequenced<'_>, attachments: Attachments<'_>, events: &mut EventSink) {
-        let attached = if self.rules.has_attachments() { attachments } else { Attachments::NONE };
-        self.skip_command(input, attached, events);
-    }
-
-    fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
-        self.write_state(to)
-    }
-
-    fn restore(self, from: &mut impl Read) -> Result<Self, SnapshotError> {
-        self.read_state(from)
     }
 }

@@ -1,8 +1,8 @@
 //! Implements the cluster's application traits for the exchange, so that the generic engine can run it.
 
 use crate::snapshot::{OLDEST_SNAPSHOT_VERSION, SNAPSHOT_VERSION};
-use crate::{Exchange, Limits, LimitsError, RULES, Sequenced, SnapshotError, StateMachine};
-use app::{Decoded, Divergence, EventSink, Executor, Gauges, Machine, RestoreError, Usage};
+use crate::{Exchange, Limits, LimitsError, RULES, Sequenced, SnapshotError};
+use app::{Decoded, Divergence, EventSink, Executor, Gauges, Machine, RestoreError, UnknownRules, Usage};
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use wire::{AnyCommand, Command, CommandKind, Frame, Nanos, Outbound, Position, Rules};
@@ -20,7 +20,7 @@ impl Executor for Exchange {
     #[inline]
     fn announce(&mut self, next: &Decoded<'_, Option<Command<'_>>>) {
         if let Some(command) = &next.command {
-            StateMachine::announce(self, next.frame.position().seq, command);
+            self.announce_command(next.frame.position().seq, command);
         }
     }
 
@@ -30,11 +30,33 @@ impl Executor for Exchange {
         decoded: &Decoded<'_, Option<Command<'_>>>,
         events: &mut EventSink,
     ) -> Result<(), Divergence> {
-        apply(self, decoded, events)
+        let frame = &decoded.frame;
+        let input = sequenced(frame, decoded.command)?;
+        if let Command::RulesVersion(version) = input.command
+            && { version.rules } > RULES
+        {
+            let reason = UnknownRules { asked: version.rules, known: RULES };
+            return Err(Divergence::UnknownRules { at: input.at, reason });
+        }
+        if decoded.command.is_none()
+            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
+        {
+            self.execute_extra(&input, command, frame.attachments(), events);
+        } else if frame.header().age() > self.max_order_age {
+            self.execute_too_old(&input, frame.extension(), frame.attachments(), events);
+        } else {
+            self.execute(&input, frame.extension(), frame.attachments(), events);
+        }
+        Ok(())
     }
 
     fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
-        skip(self, frame, events)
+        let input = sequenced(frame, frame.command().ok())?;
+        match frame.any_command() {
+            Ok(AnyCommand::Extra(command)) => self.skip_extra(&input, command, frame.attachments(), events),
+            _ => self.skip_command(&input, frame.attachments(), events),
+        }
+        Ok(())
     }
 }
 
@@ -55,11 +77,11 @@ impl Machine for Exchange {
     }
 
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
-        StateMachine::snapshot(self, to)
+        Self::snapshot(self, to)
     }
 
     fn restore(self, from: &mut impl Read) -> Result<Self, RestoreError<SnapshotError>> {
-        StateMachine::restore(self, from).map_err(|error| match error {
+        Self::restore(self, from).map_err(|error| match error {
             SnapshotError::Io(error) => RestoreError::Io(error),
             SnapshotError::OtherLimits { .. } => RestoreError::OtherConfig(error),
             _ => RestoreError::Invalid(error),
@@ -135,77 +157,8 @@ impl Machine for Exchange {
     }
 }
 
-/// Adapts any [`StateMachine`] to the [`Executor`] trait.
-#[derive(Clone, Debug)]
-pub(crate) struct ByKind<S>(pub(crate) S);
-
-impl<S: StateMachine> Executor for ByKind<S> {
-    /// `None` for an `ExtraCommand` (added in rules version 6 or later), and for a command that cannot be
-    /// decoded.
-    type Command<'a> = Option<Command<'a>>;
-
-    #[inline]
-    fn decode<'a>(frame: &Frame<'a>) -> Option<Command<'a>> {
-        frame.command().ok()
-    }
-
-    #[inline]
-    fn announce(&mut self, next: &Decoded<'_, Option<Command<'_>>>) {
-        if let Some(command) = &next.command {
-            StateMachine::announce(&mut self.0, next.frame.position().seq, command);
-        }
-    }
-
-    #[inline(always)]
-    fn apply(
-        &mut self,
-        decoded: &Decoded<'_, Option<Command<'_>>>,
-        events: &mut EventSink,
-    ) -> Result<(), Divergence> {
-        apply(&mut self.0, decoded, events)
-    }
-
-    fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
-        skip(&mut self.0, frame, events)
-    }
-}
-
-#[inline(always)]
-fn apply(
-    machine: &mut impl StateMachine,
-    decoded: &Decoded<'_, Option<Command<'_>>>,
-    events: &mut EventSink,
-) -> Result<(), Divergence> {
-    let frame = &decoded.frame;
-    let input = sequenced(frame, decoded.command)?;
-    machine.knows(&input).map_err(|reason| Divergence::UnknownRules { at: input.at, reason })?;
-    if decoded.command.is_none()
-        && let Ok(AnyCommand::Extra(command)) = frame.any_command()
-    {
-        machine.apply_extra(&input, command, frame.attachments(), events);
-    } else if frame.header().age() > machine.max_request_age() {
-        machine.apply_too_old(&input, frame.extension(), frame.attachments(), events);
-    } else {
-        machine.apply_attached(&input, frame.extension(), frame.attachments(), events);
-    }
-    Ok(())
-}
-
-fn skip(
-    machine: &mut impl StateMachine,
-    frame: &Frame<'_>,
-    events: &mut EventSink,
-) -> Result<(), Divergence> {
-    let input = sequenced(frame, frame.command().ok())?;
-    match frame.any_command() {
-        Ok(AnyCommand::Extra(command)) => machine.skip_extra(&input, command, frame.attachments(), events),
-        _ => machine.skip_attached(&input, frame.attachments(), events),
-    }
-    Ok(())
-}
-
-/// Builds the state machine's input from a frame. An `ExtraCommand` is represented by a placeholder `Tick`;
-/// see [`StateMachine::apply_extra`].
+/// Builds the exchange's input from a frame. An `ExtraCommand` is represented by a placeholder `Tick`;
+/// see [`Exchange::execute_extra`].
 #[inline(always)]
 fn sequenced<'a>(frame: &Frame<'a>, command: Option<Command<'a>>) -> Result<Sequenced<'a>, Divergence> {
     let at = frame.position();

@@ -1,15 +1,8 @@
 //! The deterministic exchange: sessions, accounts, instruments, order books and matching. The rulebook is
 //! docs/internals/matching.md.
 //!
-//! A [`Replica`] applies the frames of the log, in order, to a [`StateMachine`], here the [`Exchange`]. It
-//! maintains the running digest and buffers the events of the last frame until they are published. To drive
-//! it:
-//!
-//! 1. Call `replica.apply(&frame)?`. After an error, this engine must stop (see [`Divergence`]).
-//! 2. Call [`Replica::finish_events`], which records the publishing engine in each event and hands the event
-//!    over for publication.
-//! 3. Periodically compare the digests in `replica.marks()` with those of the other engines at the same log
-//!    positions.
+//! The [`Exchange`] is an [`app::Machine`], so a [`Replica`] applies the frames of the log to it. `executor`
+//! decodes each frame and calls [`Exchange::execute`].
 //!
 //! A new order passes through `exchange` (dispatch), `orders::new_order` (acceptance), `orders::checks`,
 //! `accounts::settlement` (funds), `orders::matching`, `orders::open_orders` (the resting order) and
@@ -75,10 +68,9 @@
 
 pub mod instruments;
 pub mod limits;
-pub mod machine;
-pub mod replica;
+
 pub mod sessions;
-pub mod sink;
+
 pub mod snapshot;
 
 #[cfg(lockstep_planted)]
@@ -98,23 +90,21 @@ mod ledger;
 mod lookahead;
 mod orders;
 mod quotes;
+mod sequenced;
+mod sink;
 mod view;
 
 pub use accounts::{Cash, Holding};
 pub use administration::raised_limits::LimitUsage;
-pub use app::{LOOKAHEAD, to_announce};
+pub use app::{Divergence, EventSink, LOOKAHEAD, Replica};
 pub use audit::Violation;
 pub use exchange::{Exchange, RULES};
 pub use instruments::Instrument;
 pub use limits::{Limits, LimitsError};
-pub use machine::{Sequenced, StateMachine, UnknownRules};
 pub use orders::checks::InstrumentChecks;
-pub use replica::{DecodedFrame, Divergence, MARK_EVERY, MARKS_KEPT, Mark, Replica, ReplicaCheckpoint};
+pub use sequenced::Sequenced;
 pub use sessions::disconnects::CancelOnDisconnectState;
 pub use sessions::{DeliveryState, Owner, Session};
-pub use sink::EventSink;
+
 pub use snapshot::SnapshotError;
 pub use view::{BookView, ContractView, HoldView, LevelView};
-
-#[allow(deprecated)]
-pub use {replica::Behind, sessions::Told, sessions::disconnects::Departure};

@@ -115,9 +115,9 @@ impl Exchange {
         self.lookahead.named[seq as usize % REMEMBERED]
     }
 
-    /// See [`crate::StateMachine::announce`].
+    /// Prefetches for a command that will be executed soon; see [`app::Executor::announce`].
     #[inline(always)]
-    pub(crate) fn announce_command(&mut self, Seq(seq): Seq, command: &Command<'_>) {
+    pub fn announce_command(&mut self, Seq(seq): Seq, command: &Command<'_>) {
         let is_cached = self.cl_ord_ids.len() < CACHED_CL_ORD_IDS;
         match *command {
             Command::NewOrder(order) if !is_cached => {

@@ -1,7 +1,6 @@
 //! Exchange-specific helpers for writing to the event sink.
 
-pub use app::EventSink;
-pub(crate) use app::Savepoint;
+use app::EventSink;
 use wire::batch::Step;
 use wire::event::{MoneyTransferred, OrderView, compact};
 use wire::{EventBody, ReportSeq, SessionId, event};

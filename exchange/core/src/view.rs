@@ -225,13 +225,6 @@ impl Exchange {
         self.sessions.get(id).and_then(|_| self.disconnects.get(id))
     }
 
-    /// See [`Exchange::cancel_on_disconnect`].
-    #[deprecated(note = "renamed to `cancel_on_disconnect`")]
-    #[must_use]
-    pub fn departure(&self, id: SessionId) -> Option<&CancelOnDisconnectState> {
-        self.cancel_on_disconnect(id)
-    }
-
     /// An account's money in a currency; zero if the account or the currency does not exist.
     #[must_use]
     pub fn cash(&self, account: AccountId, currency: CurrencyId) -> Cash {
@@ -372,12 +365,6 @@ impl Exchange {
     /// All non-zero balances, available or reserved, by account and currency.
     pub fn cash_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> {
         self.all_balances().filter(|(_, _, cash)| *cash != Cash::default())
-    }
-
-    /// See [`Exchange::cash_balances`].
-    #[deprecated(note = "renamed to `cash_balances`")]
-    pub fn purses(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> {
-        self.cash_balances()
     }
 
     /// Positions and open orders of all accounts, in the order of the first use.

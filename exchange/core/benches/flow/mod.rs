@@ -2,7 +2,7 @@
 
 #![allow(dead_code, unreachable_pub)]
 
-use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced, StateMachine};
+use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use wire::command::{
@@ -81,11 +81,11 @@ impl BenchExchange {
     pub fn announce(&mut self, commands: &[FlowCommand], at: usize) {
         if at == 0 {
             for (ahead, command) in (0..).zip(commands).take(LOOKAHEAD).skip(1) {
-                self.exchange.announce(Seq(self.seq + 1 + ahead), &command.command());
+                self.exchange.announce_command(Seq(self.seq + 1 + ahead), &command.command());
             }
         }
         if let Some(command) = commands.get(at + LOOKAHEAD) {
-            self.exchange.announce(Seq(self.seq + (1 + LOOKAHEAD as u64)), &command.command());
+            self.exchange.announce_command(Seq(self.seq + (1 + LOOKAHEAD as u64)), &command.command());
         }
     }
 
@@ -93,7 +93,7 @@ impl BenchExchange {
     #[inline]
     pub fn apply(&mut self, command: Command<'_>) {
         let (input, extension) = self.next_input(command);
-        self.exchange.apply_extended(&input, Some(extension), &mut self.sink);
+        self.exchange.execute(&input, Some(extension), wire::Attachments::NONE, &mut self.sink);
     }
 
     /// Gives a command the next position.

@@ -2,7 +2,7 @@
 
 use crate::flow::{self, BenchExchange, CommandReceiver, Flow, FlowCommand, REALISTIC};
 use crate::thread::MatchingThread;
-use crate::{current, lobster};
+use crate::{all_features, lobster};
 use exchange::Limits;
 use wire::command::{Checks, RulesVersion};
 
@@ -121,12 +121,15 @@ impl Scenario {
         })
     }
 
-    /// An exchange that has executed what comes before; `None` if the flow does not exist with these checks or in this release.
+    /// An exchange that has executed what comes before; `None` if the flow does not exist with these checks.
     pub(crate) fn exchange(&self, checks: Checks) -> Option<BenchExchange> {
         let has_all = self.name == ALL_FEATURES;
         let mut venue = BenchExchange::new(if has_all { 0 } else { self.instruments }, checks, self.limits());
-        if has_all && (checks != Checks::Funds || !current::set_up_all_features(&mut venue)) {
-            return None;
+        if has_all {
+            if checks != Checks::Funds {
+                return None;
+            }
+            all_features::set_up(&mut venue);
         }
         venue.exchange.prefault();
         self.before.iter().for_each(|command| venue.apply(command.command()));

@@ -1,9 +1,10 @@
 //! The work of an engine's matching thread, without its sockets: it decodes frames, executes them, computes the digest, seals the events
 //! and copies them into a ring.
 
-use crate::current::execute_cycle;
 use crate::flow::{CommandReceiver, FlowCommand};
+use app::to_announce;
 use exchange::{EventSink, Exchange, Limits, Replica};
+use smallvec::SmallVec;
 use wire::event::PublishingEngine;
 use wire::extension::{ChangeIdCheck, Extended, IdCheck};
 use wire::frame::{self, Origin};
@@ -85,5 +86,23 @@ impl CommandReceiver for MatchingThread {
         self.replica
             .apply(&Frame::read_verified(&bytes[..len]).expect("it was stamped"))
             .expect("it follows");
+    }
+}
+
+/// One cycle of the matching thread (`engine/src/node/matcher.rs`), whose receiving thread has checked the frames.
+fn execute_cycle<'a>(
+    replica: &mut Replica<Exchange>,
+    frames: impl Iterator<Item = &'a [u8]>,
+    publisher: PublishingEngine,
+    mut publish: impl FnMut(&[u8]),
+) {
+    let mut decoded = SmallVec::<[_; 128]>::new();
+    decoded.extend(
+        frames.map(|bytes| Replica::<Exchange>::decode(Frame::of_bytes(bytes).expect("it was stamped"))),
+    );
+    for (at, frame) in decoded.iter().enumerate() {
+        to_announce(&decoded, at).iter().for_each(|next| replica.announce_decoded(next));
+        replica.apply_decoded(Some(replica.position()), frame).expect("it follows");
+        replica.finish_events(publisher, &mut publish);
     }
 }

@@ -1,13 +1,13 @@
 //! Quarantined commands: they made an engine panic, and are skipped with a rejection.
 
-use crate::exchange::Exchange;
-use crate::machine::Sequenced;
+use crate::exchange::{CommandContext, Exchange};
+use crate::sequenced::Sequenced;
 use crate::sessions::Owner;
 use crate::sessions::rejections::sender_of;
-use crate::sink::EventSink;
+use app::EventSink;
 use wire::event::{AdministrationRefused, EpochStarted, GatewayOpened, RejectReason};
 use wire::keys::Agent;
-use wire::{Attachments, Command};
+use wire::{Attachments, Command, ExtraCommand};
 
 const REASON: RejectReason = RejectReason::Quarantined;
 
@@ -20,7 +20,8 @@ impl Exchange {
         attached: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        let from = Owner { gateway: input.source, incarnation: input.incarnation };
+        let attached = if self.rules.has_attachments() { attached } else { Attachments::NONE };
+        let from = input.sender();
         let rejected =
             AdministrationRefused { kind: input.command.kind() as u8, reason: REASON, reserved: [0; 6] };
         if let Some((session, client_seq)) = sender_of(&input.command) {
@@ -54,6 +55,23 @@ impl Exchange {
             | Command::BeginNumbers(_)
             | Command::SessionMark(_) => {}
             _ => events.announce(&rejected),
+        }
+    }
+
+    /// Like [`Exchange::skip_command`], for an `ExtraCommand`. The command in `input` is ignored.
+    pub(crate) fn skip_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: ExtraCommand<'_>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        let (kind, reason) = (command.kind() as u8, REASON);
+        match command {
+            ExtraCommand::LedgerBatch(batch) => self.execute_batch(batch, true, context),
+            ExtraCommand::MassQuote(quote) => self.mass_quote(quote, Some(reason), context),
+            _ => context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] }),
         }
     }
 }

@@ -5,11 +5,11 @@
 use super::{Reservation, funds, is_plain, require, stays};
 use crate::accounts::settlement::small_value;
 use crate::exchange::Exchange;
-use crate::machine::Sequenced;
 use crate::orders::checks::RiskRequest;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::echoes::EchoId;
-use crate::sink::EventSink;
+use crate::sequenced::Sequenced;
+use app::EventSink;
 use book::Slot;
 use wire::command::{CancelOrder, ReplaceOrder, Side};
 use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};

@@ -11,7 +11,7 @@ use crate::orders::Order;
 use crate::orders::echoes::EchoId;
 use crate::orders::trades::{Trade, TradeParty};
 use crate::sessions::Sessions;
-use crate::sink::EventSink;
+use app::EventSink;
 use book::Slot;
 use wire::event::{Filled, Liquidity, OrderStatus};
 use wire::extension::LastReport;

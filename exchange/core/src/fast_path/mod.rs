@@ -15,9 +15,9 @@ use crate::accounts::settlement::{MILLION, small_value};
 use crate::accounts::{Account, Accounts, Cash, Holding, HoldingId};
 use crate::exchange::Exchange;
 use crate::instruments::{Instrument, MatchingTerms};
-use crate::machine::Sequenced;
 use crate::orders::checks::{self, RiskRequest};
-use crate::sink::EventSink;
+use crate::sequenced::Sequenced;
+use app::EventSink;
 use std::hint::select_unpredictable as select;
 use wire::command::{
     AccountStatus, OrderType, Permission, Phase, Side, Terms, TimeInForce, Trading, Verification,
@@ -63,6 +63,12 @@ impl Exchange {
     #[inline(always)]
     pub(crate) fn uses_fast_path(&self) -> bool {
         self.rules.forgets_old_ids() && !self.is_general_only && !cfg!(lockstep_planted)
+    }
+
+    /// Disables the fast path, so that tests can compare it with the general path.
+    #[doc(hidden)]
+    pub fn use_general_path_only(&mut self) {
+        self.is_general_only = true;
     }
 
     /// Returns the instrument and the price in ticks, provided that the instrument is in continuous trading,

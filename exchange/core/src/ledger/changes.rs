@@ -11,7 +11,7 @@ use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::expiry::Timer;
-use crate::sink::Savepoint;
+use app::Savepoint;
 use wire::batch::Label;
 use wire::command::AccountStatus;
 use wire::{

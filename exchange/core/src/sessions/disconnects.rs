@@ -21,10 +21,6 @@ pub struct CancelOnDisconnectState {
     pub due: Option<Nanos>,
 }
 
-/// See [`CancelOnDisconnectState`].
-#[deprecated(note = "renamed to `CancelOnDisconnectState`")]
-pub type Departure = CancelOnDisconnectState;
-
 /// Identifies a dead man's switch. The first id is the session whose orders it cancels. The second is 0 for
 /// that session's shared switch, or the id of a session that sends requests on its behalf and has armed a
 /// separate switch of its own.

@@ -16,7 +16,8 @@ pub(crate) mod rejections;
 use crate::collections::registry::Registry;
 use crate::sessions::drop_copies::{DropCopies, DropCopySource};
 use crate::sessions::keys::Keys;
-use crate::sink::{self, EventSink};
+use crate::sink;
+use app::EventSink;
 use std::collections::BTreeMap;
 use wire::attachment::ConfirmedReport;
 use wire::batch::Step;
@@ -58,10 +59,6 @@ pub struct DeliveryState {
     /// reported their outcome. If the client resends them, they must not be executed as new.
     pub orphaned_below: u32,
 }
-
-/// See [`DeliveryState`].
-#[deprecated(note = "renamed to `DeliveryState`")]
-pub type Told = DeliveryState;
 
 /// The state of a session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

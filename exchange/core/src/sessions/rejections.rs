@@ -2,7 +2,7 @@
 //! unauthorised agents.
 
 use crate::exchange::Exchange;
-use crate::sink::EventSink;
+use app::EventSink;
 use wire::command::{
     CancelOrder, MassCancel, MassStatusRequest, NewOrder, OpenAccount, ReplaceOrder, ResolveHold,
     ResolveSent, SendMoney, StatusRequest, TransferLegs, TransferMoney,

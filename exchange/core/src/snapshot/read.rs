@@ -26,8 +26,9 @@ use wire::event::OrderStatus;
 use wire::{Nanos, OrderId, Qty, Seq};
 
 impl Exchange {
-    /// See [`crate::StateMachine::restore`].
-    pub(crate) fn read_state(self, from: &mut dyn Read) -> Result<Self, SnapshotError> {
+    /// Restores the state from a snapshot. `self` must be a new exchange, and supplies the preallocated memory.
+    /// Fails if the snapshot is invalid, or predates rules version 4 and was taken with other limits.
+    pub fn restore(self, from: &mut dyn Read) -> Result<Self, SnapshotError> {
         let head: Head = read_record(from, "head")?;
         if head.magic != MAGIC {
             return Err(SnapshotError::Foreign);

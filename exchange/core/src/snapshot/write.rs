@@ -18,7 +18,7 @@ use std::io::{self, Write};
 use wire::command::{Permission, Verification};
 use wire::event::OrderStatus;
 use wire::extension::LastReport;
-use wire::{AccountId, Incarnation, InstrumentId, Nanos, NodeId, ParticipantId, SessionId};
+use wire::{AccountId, Digest, Incarnation, InstrumentId, Nanos, NodeId, ParticipantId, SessionId};
 use zerocopy::IntoBytes;
 
 /// The details of a closed order. Returns `None` for other ClOrdIDs, and for orders restored from snapshot
@@ -112,8 +112,14 @@ impl Exchange {
         )
     }
 
-    /// See [`crate::StateMachine::snapshot`].
-    pub(crate) fn write_state(&self, to: &mut dyn Write) -> io::Result<()> {
+    /// XXH3-64 of the snapshot: equal states have equal digests.
+    #[must_use]
+    pub fn digest(&self) -> Digest {
+        app::digest_of(|to| self.snapshot(to)).expect("hashing does not fail")
+    }
+
+    /// Writes the whole state, in an order that depends on the state alone.
+    pub fn snapshot(&self, to: &mut dyn Write) -> io::Result<()> {
         let version = self.snapshot_version();
         let head = Head {
             magic: MAGIC,

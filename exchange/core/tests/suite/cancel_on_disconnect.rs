@@ -1,6 +1,6 @@
 //! Cancel on disconnect.
 
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support;
 use test_exchange::support::{

@@ -1,6 +1,6 @@
 //! Drop copies: a session receives the execution reports of others, each once and in order.
 
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, cancel, define, logon, order,

@@ -1,6 +1,6 @@
 //! Ledger batches (docs/internals/ledger.md, sections 8 and 9): examples, and properties that hold whatever the single operations do.
 
-use exchange::{Exchange, Limits, StateMachine};
+use exchange::{Exchange, Limits};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -699,12 +699,8 @@ impl Books {
         let restored = Exchange::new(limits).unwrap().restore(&mut written.as_slice()).unwrap();
         assert_eq!(restored.digest(), replica.machine().digest());
         let (position, digest, outbound) = (replica.position(), replica.digest(), replica.outbound());
-        let checkpoint = exchange::ReplicaCheckpoint {
-            position,
-            digest,
-            outbound,
-            ledger: replica.stream_state().clone(),
-        };
+        let checkpoint =
+            app::ReplicaCheckpoint { position, digest, outbound, ledger: replica.stream_state().clone() };
         self.0.replica =
             exchange::Replica::restore(restored, exchange::EventSink::with_capacity(4), checkpoint);
     }

@@ -1,6 +1,6 @@
 //! Differential test of the ledger: engine and naive model execute the same requests, and have the same events, balances and holds.
 
-use exchange::{EventSink, Exchange, Limits, StateMachine};
+use exchange::{EventSink, Exchange, Limits};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};

@@ -4,7 +4,7 @@
 //! product; without it the test prints a message and passes. Orders below level five are not in the data, so a book that is
 //! replayed from the start would drift away; each single change can be checked.
 
-use exchange::{EventSink, Exchange, Limits, Sequenced, StateMachine};
+use exchange::{EventSink, Exchange, Limits, Sequenced};
 use std::path::{Path, PathBuf};
 use test_exchange::support;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, cancel, define, logon, order, replace};
@@ -104,7 +104,7 @@ impl Venue {
         self.events.begin(at, Nanos(self.seq));
         let input =
             Sequenced { at, timestamp: Nanos(self.seq), source: GATEWAY, incarnation: INCARNATION, command };
-        self.exchange.apply(&input, &mut self.events);
+        self.exchange.execute(&input, None, wire::Attachments::NONE, &mut self.events);
     }
 
     fn next_cl_ord_id(&mut self) -> ClOrdId {

@@ -17,7 +17,7 @@ mod no_allocation;
 mod quarantine;
 mod quotes;
 mod raised_limits;
-mod released_names;
+
 mod replica;
 mod rules_1;
 mod rules_accounts;

@@ -1,6 +1,5 @@
 //! Quarantined commands are answered, and change nothing else.
 
-use exchange::StateMachine;
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, GATEWAY, INCARNATION, OwnedEvent, SentEvent, TestVenue, cancel, define, logon,

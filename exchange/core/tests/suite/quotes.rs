@@ -1,6 +1,6 @@
 //! Mass quotes and market-maker protection.
 
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;

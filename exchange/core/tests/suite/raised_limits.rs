@@ -1,6 +1,6 @@
 //! Rules 4: limits are raised while the exchange runs, and a new exchange has them from its log.
 
-use exchange::{EventSink, Exchange, Limits, Replica, StateMachine};
+use exchange::{EventSink, Exchange, Limits, Replica};
 use test_exchange::support::venue_under;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, HOUSE, LIMITS, TestVenue, VAULT, account_name, act, define, funds, lines, logon,

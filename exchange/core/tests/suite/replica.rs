@@ -1,7 +1,6 @@
 //! Replicas of one log are identical, and a replica refuses frames that do not follow its log.
 
-use exchange::{Divergence, MARK_EVERY, MARKS_KEPT, Replica, Sequenced, SnapshotError, StateMachine};
-use std::io::{self, Read, Write};
+use app::{Decoded, Divergence, EventSink, Executor, MARK_EVERY, MARKS_KEPT, Replica};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, EUR, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, cancel, define, logon, order, transfer,
@@ -78,7 +77,7 @@ fn transfers(log: &mut Log) -> Vec<Vec<u8>> {
     frames
 }
 
-fn apply<S: StateMachine>(replica: &mut Replica<S>, bytes: &[u8]) -> Result<(), Divergence> {
+fn apply<S: Executor>(replica: &mut Replica<S>, bytes: &[u8]) -> Result<(), Divergence> {
     replica.apply(&Frame::read(bytes).expect("a whole frame"))
 }
 
@@ -172,32 +171,33 @@ fn the_sender_of_events_does_not_change_the_digest() {
 #[derive(Clone)]
 struct Skewed(u32);
 
-impl StateMachine for Skewed {
-    const SNAPSHOT_VERSION: u32 = 1;
+impl Executor for Skewed {
+    type Command<'a> = Option<wire::Command<'a>>;
 
-    fn apply(&mut self, input: &Sequenced<'_>, events: &mut exchange::EventSink) {
-        if let wire::Command::RulesVersion(command) = input.command {
+    fn decode<'a>(frame: &Frame<'a>) -> Self::Command<'a> {
+        frame.command().ok()
+    }
+
+    fn apply(
+        &mut self,
+        decoded: &Decoded<'_, Self::Command<'_>>,
+        events: &mut EventSink,
+    ) -> Result<(), Divergence> {
+        if let Some(wire::Command::RulesVersion(command)) = decoded.command {
             let rules = Rules({ command.rules }.0 + self.0);
             events.announce(&RulesActivated { rules, reserved: [0; 4] });
         }
+        Ok(())
     }
 
-    fn skip(&mut self, _input: &Sequenced<'_>, _events: &mut exchange::EventSink) {}
-
-    fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
-        to.write_all(&self.0.to_le_bytes())
-    }
-
-    fn restore(self, from: &mut impl Read) -> Result<Self, SnapshotError> {
-        let mut bytes = [0; 4];
-        from.read_exact(&mut bytes)?;
-        Ok(Self(u32::from_le_bytes(bytes)))
+    fn skip(&mut self, _frame: &Frame<'_>, _events: &mut EventSink) -> Result<(), Divergence> {
+        Ok(())
     }
 }
 
 #[test]
 fn another_event_for_the_same_command_gives_another_digest() {
-    let sink = || exchange::EventSink::with_capacity(4);
+    let sink = || EventSink::with_capacity(4);
     let (mut good, mut bad) = (Replica::new(Skewed(0), sink()), Replica::new(Skewed(1), sink()));
     let mut log = Log::new();
     let silent = log.stamp(GATEWAY, INCARNATION, &Tick {});
@@ -285,33 +285,35 @@ fn a_clone_continues_like_the_original() {
 #[derive(Clone, Default)]
 struct PanicsAtSeven(u32);
 
-impl StateMachine for PanicsAtSeven {
-    const SNAPSHOT_VERSION: u32 = 1;
+impl Executor for PanicsAtSeven {
+    type Command<'a> = Option<wire::Command<'a>>;
 
-    fn apply(&mut self, input: &Sequenced<'_>, events: &mut exchange::EventSink) {
-        if let wire::Command::RulesVersion(command) = input.command {
+    fn decode<'a>(frame: &Frame<'a>) -> Self::Command<'a> {
+        frame.command().ok()
+    }
+
+    fn apply(
+        &mut self,
+        decoded: &Decoded<'_, Self::Command<'_>>,
+        events: &mut EventSink,
+    ) -> Result<(), Divergence> {
+        if let Some(wire::Command::RulesVersion(command)) = decoded.command {
             self.0 += 1;
             assert!(self.0 < 7, "six is the most");
             events.announce(&RulesActivated { rules: command.rules, reserved: [0; 4] });
         }
+        Ok(())
     }
 
-    fn skip(&mut self, _input: &Sequenced<'_>, events: &mut exchange::EventSink) {
+    fn skip(&mut self, _frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
         events.announce(&RulesActivated { rules: Rules(0), reserved: [0; 4] });
-    }
-
-    fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
-        to.write_all(&self.0.to_le_bytes())
-    }
-
-    fn restore(self, _from: &mut impl Read) -> Result<Self, SnapshotError> {
-        Ok(self)
+        Ok(())
     }
 }
 
 #[test]
 fn a_skipped_command_has_its_position_and_events_and_changes_the_digest() {
-    let sink = || exchange::EventSink::with_capacity(4);
+    let sink = || EventSink::with_capacity(4);
     let mut log = Log::new();
     let frames: Vec<_> = (0..9)
         .map(|n| log.stamp(GATEWAY, INCARNATION, &RulesVersion { rules: Rules(n), reserved: [0; 4] }))

@@ -1,6 +1,5 @@
 //! Commands under rules 1 have the same events and the same state in every later release.
 
-use exchange::StateMachine;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};

@@ -1,6 +1,6 @@
 //! Orders that have waited too long on their way to the log.
 
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ALICE, BOB, CALENDAR, CAROL, GATEWAY, INCARNATION, LIMITS, SAVINGS, TestVenue, act, cancel, for_account,

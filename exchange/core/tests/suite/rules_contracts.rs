@@ -2,7 +2,7 @@
 
 mod scale;
 
-use exchange::{EventSink, Exchange, Limits, Replica, StateMachine};
+use exchange::{EventSink, Exchange, Limits, Replica};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, EUR, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, OwnedExtension, SAVINGS,

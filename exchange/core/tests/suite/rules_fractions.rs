@@ -1,6 +1,6 @@
 //! Fractional quantities: what an order and a fill are worth, under rules 3.
 
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use test_exchange::support::venue_under;
 use test_exchange::support::{
     ALICE, BOB, EUR, LIMITS, OTHER, SAVINGS, TestVenue, VAULT, act, define, for_account, funds, lines, order,

@@ -1,6 +1,6 @@
 //! Large mass cancels, which are reported in slices.
 
-use exchange::{Limits, StateMachine};
+use exchange::Limits;
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ACME, ALICE, BOB, GATEWAY, HOUSE, INCARNATION, LIMITS, TestVenue, act, cancel, lines, mass_cancel,

@@ -1,6 +1,7 @@
 //! A snapshot contains the whole state: an exchange that is restored from it continues like the one that wrote it.
 
-use exchange::{EventSink, Exchange, Limits, SnapshotError, StateMachine};
+use exchange::snapshot::SNAPSHOT_VERSION;
+use exchange::{EventSink, Exchange, Limits, SnapshotError};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
@@ -104,7 +105,7 @@ fn an_exchange_begins_with_the_limits_of_the_snapshot_under_rules_4() {
     let exchange = restored_again_and_again(FORGETFUL, &frames);
     assert!(exchange.limits().names > FORGETFUL.names + 10, "{:?}", exchange.limits());
     let written = bytes_of(&exchange);
-    assert_eq!(u32::from(written[8]), Exchange::SNAPSHOT_VERSION);
+    assert_eq!(u32::from(written[8]), SNAPSHOT_VERSION);
     for limits in [FORGETFUL, Limits { names: 5_000, sessions: 90, levels: 7, ..WORLD }] {
         let other =
             Exchange::new(limits).expect("small").restore(&mut written.as_slice()).expect("it has its own");
@@ -199,7 +200,7 @@ fn invalid_snapshots_are_refused_without_a_panic() {
         assert!(restored(&mut &written[..short]).is_err(), "{short} bytes of {}", written.len());
     }
     let mut version = written.clone();
-    let unknown = Exchange::SNAPSHOT_VERSION + 1;
+    let unknown = SNAPSHOT_VERSION + 1;
     version[8] = u8::try_from(unknown).expect("small");
     assert!(
         matches!(restored(&mut version.as_slice()), Err(SnapshotError::Version { found }) if found == unknown)

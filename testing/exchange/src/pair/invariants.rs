@@ -2,7 +2,7 @@
 
 use super::{ACCOUNTS, CURRENCIES, Pair, same};
 use crate::support::{OwnedEvent, SentEvent};
-use exchange::{EventSink, Exchange, Replica, StateMachine};
+use exchange::{EventSink, Exchange, Replica};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::contracts::{ContractEvent, ContractState};
 use wire::market::Balances;

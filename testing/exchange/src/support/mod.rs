@@ -4,7 +4,8 @@ mod lines;
 mod owned_event;
 mod venue;
 
-use exchange::{EventSink, Exchange, Limits, Replica, Sequenced, StateMachine};
+use app::Executor;
+use exchange::{EventSink, Exchange, Limits, Replica};
 pub use lines::lines;
 pub use owned_event::{OwnedEvent, OwnedExtension, SentEvent};
 pub use venue::*;
@@ -108,16 +109,8 @@ impl Log {
 
 /// Executes a frame on an exchange without a replica.
 pub fn execute(exchange: &mut Exchange, frame: &Frame<'_>, sink: &mut EventSink) {
-    let (header, any) = (frame.header(), frame.any_command().expect("written by a test"));
-    let command =
-        if let AnyCommand::Base(command) = any { command } else { Command::Tick(&wire::command::Tick {}) };
-    let (timestamp, source, incarnation) = (header.timestamp, header.source, header.incarnation);
-    let input = Sequenced { at: frame.position(), timestamp, source, incarnation, command };
-    sink.begin(input.at, timestamp);
-    match any {
-        AnyCommand::Base(_) => exchange.apply_attached(&input, frame.extension(), frame.attachments(), sink),
-        AnyCommand::Extra(command) => exchange.apply_extra(&input, command, frame.attachments(), sink),
-    }
+    sink.begin(frame.position(), frame.header().timestamp);
+    exchange.apply(&Replica::<Exchange>::decode(*frame), sink).expect("written by a test");
 }
 
 /// Decodes the events of the last frame, as a gateway would. A compact event counts as its parts.
@@ -225,7 +218,7 @@ impl TestVenue {
     pub fn apply_command(&mut self, frame: Frame<'_>) -> Vec<SentEvent> {
         // A test may have given the replica frames by itself.
         if self.general().is_none() && self.replica.machine().rules().forgets_old_ids() {
-            self.general.insert(Box::new(self.replica.clone())).use_general_path_only();
+            self.general.insert(Box::new(self.replica.clone())).machine_mut().use_general_path_only();
         }
         self.replica.apply(&frame).expect("the next frame of the same log");
         let events = sent_events(&self.replica);

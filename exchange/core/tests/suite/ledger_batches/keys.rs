@@ -1,7 +1,7 @@
 //! API keys, and sessions that act for others (docs/reference/binary-protocol.md, "Acting for others").
 
 use super::{Books, Op, chain, end, hold, open, pay, status};
-use exchange::{Exchange, StateMachine};
+use exchange::Exchange;
 use test_exchange::support::{
     ALICE, BANK, BOB, CAROL, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, SAVINGS, SentEvent, VAULT,
     accepted, act, book, cancel, for_account, lines, logon, mass_cancel, mass_status, order, reason,

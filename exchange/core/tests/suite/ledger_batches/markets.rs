@@ -1,7 +1,7 @@
 //! Customers that operators create, instruments with a base asset, and markets that change (docs/internals/matching.md, sections 7 and 8).
 
 use super::{Books, USD, bounds, end, hold, open, pay, split};
-use exchange::{Exchange, Limits, StateMachine};
+use exchange::{Exchange, Limits};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};

@@ -438,7 +438,7 @@ fn announcements_change_nothing_when_there_are_so_many_ids_that_they_count() {
     }
     let frames: Vec<_> = frames.iter().map(|bytes| Frame::read_verified(bytes).unwrap()).collect();
     let mut announced = books.0.replica.clone();
-    books.0.replica.use_general_path_only();
+    books.0.replica.machine_mut().use_general_path_only();
     for (at, frame) in frames.iter().enumerate() {
         // Some are announced so early that their hints replace those of others, and some never.
         let ahead = if at % 7 == 0 { 32 + LOOKAHEAD / 2 } else { LOOKAHEAD };

@@ -1,23 +1,22 @@
 //! Checks of the invariants: on the whole state, or after each command in debug builds.
 
-use crate::accounts::{Accounts, Holding, HoldingId};
 use crate::contracts::audit::audit_contracts;
 use crate::exchange::Exchange;
 use crate::instruments::MatchingTerms;
-use crate::ledger::audit_ledger;
 use crate::orders::Order;
-use crate::orders::expiry::Timer;
 use crate::sequenced::Sequenced;
 use book::{Disorder, LadderId, Slot};
+use collections::Timer;
+use ledger::{Accounts, Holding, HoldingId};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::command::{Phase, Side};
 use wire::contracts::ContractState;
-use wire::{AccountId, CurrencyId, InstrumentId, Money, OrderId, Qty, Seq, SessionId};
+use wire::{AccountId, CurrencyId, InstrumentId, OrderId, Qty, SessionId};
 
 /// Up to this many open orders, a debug build checks the whole state after every command.
 const SMALL_STATE_ORDERS: usize = 48;
-/// A debug build audits after each command only up to this many ledger accounts, and this many holds.
-const SMALL_LEDGER: usize = 64;
+/// A debug build audits after each command only up to this many holds, and twice as many account slots.
+const SMALL_LEDGER: u32 = 64;
 /// Below this many instruments plus holdings, a debug build audits after every command. Larger markets are
 /// audited after every second command, every third and so on, which keeps the average cost per command
 /// bounded.
@@ -98,47 +97,14 @@ pub enum Violation {
         /// The totals recomputed from the open orders.
         found: Holding,
     },
-    /// An account's reserved balance differs from what its open orders and holds need.
-    #[error(
-        "account {account} has {withheld} reserved in currency {currency}, its open orders and holds need {needed}"
-    )]
-    Withheld {
-        /// The account that has the balance.
-        account: AccountId,
-        /// The currency.
-        currency: CurrencyId,
-        /// The reserved amount.
-        withheld: Money,
-        /// The amount that its orders and holds need.
-        needed: Money,
-    },
-    /// An open hold is not found by its id, or has no amount.
-    #[error("the hold of command {request} is not found by its id, or reserves nothing")]
-    Hold {
-        /// The sequence number of the command that placed the hold.
-        request: Seq,
-    },
-    /// A ledger account cannot be found by name, or its count of incoming holds is wrong.
-    #[error("account {account} is not found by its name, or counts other holds than there are")]
-    Account {
-        /// The id of the account.
-        account: AccountId,
-    },
-    /// A count that the ledger keeps is wrong.
-    #[error("the ledger keeps a wrong count: {what}")]
-    Ledger {
-        /// Which count is wrong.
+    /// The ledger is inconsistent, in itself or with the open orders.
+    #[error(transparent)]
+    Ledger(#[from] ledger::Violation),
+    /// A figure about contracts is wrong.
+    #[error("the exchange keeps a wrong figure: {what}")]
+    Contracts {
+        /// Which figure is wrong.
         what: &'static str,
-    },
-    /// Money was created or lost.
-    #[error("{found} of currency {currency} are in the exchange, {moved} were deposited")]
-    Money {
-        /// The currency.
-        currency: CurrencyId,
-        /// The sum of all balances and fees.
-        found: Money,
-        /// Deposits less withdrawals.
-        moved: Money,
     },
     /// Shares were created or lost.
     #[error("{found} shares of instrument {instrument} are in the exchange, {moved} were deposited")]
@@ -171,8 +137,8 @@ pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
         );
     }
     if exchange.orders.len() <= SMALL_STATE_ORDERS
-        && exchange.accounts.opened.len() <= SMALL_LEDGER
-        && exchange.ledger.holds.len() <= SMALL_LEDGER
+        && exchange.ledger.used_account_slots() <= 2 * SMALL_LEDGER
+        && exchange.ledger.open_holds() <= SMALL_LEDGER
         && input.at.seq.0.is_multiple_of(1 + market_size(exchange) / SMALL_MARKET)
         && let Err(violation) = audit_orders(exchange)
     {
@@ -182,7 +148,7 @@ pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
 
 /// The number of instruments and holdings, which [`audit_orders`] scans even if no order is open.
 fn market_size(exchange: &Exchange) -> u64 {
-    (exchange.instruments.used() + exchange.accounts.holdings_len()) as u64
+    (exchange.instruments.used() + exchange.ledger.accounts.holdings_len()) as u64
 }
 
 fn is_uncrossed(exchange: &Exchange, id: InstrumentId) -> bool {
@@ -240,9 +206,9 @@ fn audit_orders(exchange: &Exchange) -> Result<(), Violation> {
     audit_ladders(exchange)?;
     audit_expiries(exchange)?;
     audit_holdings(exchange)?;
-    audit_ledger(exchange)?;
+
     audit_contracts(exchange)?;
-    audit_totals(exchange)
+    audit_shares(exchange)
 }
 
 /// Checks that every open order is on the right ladder exactly once. Each queue is walked only once, so long
@@ -336,7 +302,7 @@ fn audit_expiries(exchange: &Exchange) -> Result<(), Violation> {
 /// Checks each holding's open-order totals, and that each account reserves exactly what its orders and holds
 /// need.
 fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
-    let accounts = &exchange.accounts;
+    let accounts = &exchange.ledger.accounts;
     let mut open: BTreeMap<u32, Holding> = BTreeMap::new();
     let mut needs: BTreeMap<(AccountId, CurrencyId), i128> = BTreeMap::new();
     for (_, order) in exchange.orders.slots() {
@@ -353,7 +319,7 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
         if let Some((currency, amount)) = order.exposure().withheld(&market, order.leaves()) {
             *needs.entry((order.view.account, currency)).or_default() += amount;
         } else if market.id.is_contract() {
-            let amount = accounts.contracts.reservation(&market, order.exposure(), order.leaves());
+            let amount = accounts.contracts().reservation(&market, order.exposure(), order.leaves());
             *needs.entry((order.view.account, market.currency)).or_default() += amount;
         }
     }
@@ -364,37 +330,14 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
             return Err(Violation::Holding { account, instrument, kept: *kept, found });
         }
     }
-    for hold in exchange.ledger.holds.iter() {
-        *needs.entry((hold.debit, hold.currency)).or_default() += hold.amount.0;
-    }
-    for (account, currency, cash) in exchange.all_balances() {
-        let needed = Money(needs.get(&(account, currency)).copied().unwrap_or_default());
-        if cash.withheld != needed {
-            return Err(Violation::Withheld { account, currency, withheld: cash.withheld, needed });
-        }
-    }
+    let currency = |id| exchange.instruments.get(id).map(|found| found.market.currency).unwrap_or_default();
+    exchange.ledger.audit(needs, currency)?;
     Ok(())
 }
 
-/// Checks that money and shares were neither created nor lost. In each currency, all balances and pools plus the
-/// collected fees (the house account `fees`) must equal deposits less withdrawals (owed by the house account
-/// `bank`).
-fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
-    let accounts: &Accounts = &exchange.accounts;
-    let mut found: BTreeMap<CurrencyId, i128> = BTreeMap::new();
-    for (_, currency, cash) in exchange.all_balances() {
-        *found.entry(currency).or_default() += cash.available.0 + cash.withheld.0;
-    }
-    for (id, listed) in &accounts.contracts.listed {
-        let currency = exchange.instruments.get(*id).map(|found| found.market.currency).unwrap_or_default();
-        *found.entry(currency).or_default() += listed.pool.0;
-    }
-    for (currency, defined) in accounts.currencies() {
-        let found = Money(found.get(&currency).copied().unwrap_or_default() + defined.collected.0);
-        if found != defined.moved {
-            return Err(Violation::Money { currency, found, moved: defined.moved });
-        }
-    }
+/// Checks that shares were neither created nor lost.
+fn audit_shares(exchange: &Exchange) -> Result<(), Violation> {
+    let accounts: &Accounts = &exchange.ledger.accounts;
     let mut held: BTreeMap<InstrumentId, i128> = BTreeMap::new();
     for (_, _, instrument, holding) in accounts.holdings() {
         *held.entry(instrument).or_default() += holding.position;
@@ -403,7 +346,7 @@ fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
         let id = instrument.market.id;
         let (found, moved) = (held.get(&id).copied().unwrap_or_default(), accounts.shares(id));
         // A settlement closes long and short positions one by one.
-        let is_settling = accounts.contracts.get(id).is_some_and(|it| it.state == ContractState::Settling);
+        let is_settling = accounts.contracts().get(id).is_some_and(|it| it.state == ContractState::Settling);
         if found != moved && !is_settling {
             return Err(Violation::Shares { instrument: id, found, moved });
         }

@@ -11,8 +11,8 @@ use wire::event::{
 };
 use wire::keys::Trusted;
 use wire::{
-    AccountId, AttachmentBuffer, Attachments, EventBody, InstrumentId, MAX_FRAME_LEN, Nanos, Outbound,
-    ParticipantId, ParticipantName, Position, ReportSeq, SessionId, event,
+    AttachmentBuffer, Attachments, EventBody, InstrumentId, MAX_FRAME_LEN, Nanos, Outbound, ParticipantId,
+    ParticipantName, Position, ReportSeq, SessionId, event,
 };
 
 impl Exchange {
@@ -41,20 +41,17 @@ impl Exchange {
                 write_event(&mut to, metadata, &LimitRaised { limit, reserved: [0; 3], value, act });
             }
         }
-        for (currency, found) in self.accounts.currencies() {
+        for (currency, found) in self.ledger.accounts.currencies() {
             let (decimals, code) = (found.decimals, found.code);
             write_event(&mut to, metadata, &CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         }
-        let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
-        for (participant, _) in participants.filter(|(_, found)| has_settings && found.is_some()) {
+        for (participant, _) in self.ledger.accounts.participants().filter(|_| has_settings) {
             // The engine does not store participant names.
             let name = ParticipantName::default();
             write_event(&mut to, metadata, &ParticipantDefined { participant, reserved: [0; 4], name });
         }
-        for (account, found) in (0..).map(AccountId).zip(self.accounts.accounts.iter()) {
-            if let Some(found) = found {
-                write_event(&mut to, metadata, &AccountDefined { account, participant: found.participant });
-            }
+        for (account, found) in self.ledger.accounts.configured() {
+            write_event(&mut to, metadata, &AccountDefined { account, participant: found.participant });
         }
         for (session, found) in (0..).map(SessionId).zip(self.sessions.iter()) {
             let participant = found.participant;
@@ -96,18 +93,13 @@ impl Exchange {
 
 /// Appends to `to` one event for each account, participant or session setting that differs from its default.
 fn settings(exchange: &Exchange, metadata: EventMetadata, to: &mut Vec<u8>) {
-    let (accounts, act, all) = (&exchange.accounts, OperatorAction::default(), InstrumentId::ALL);
-    let of_all = (0..).map(AccountId).zip(accounts.accounts.iter()).filter_map(|(account, found)| {
-        let found = found.as_ref()?;
+    let (accounts, act, all) = (&exchange.ledger.accounts, OperatorAction::default(), InstrumentId::ALL);
+    let of_all = accounts.configured().map(|(account, found)| {
         let limits = (found.limits != RiskLimits::default()).then_some(found.limits);
         let permission = (found.permission != Permission::Trade).then_some(found.permission);
-        Some((account, all, limits, permission))
+        (account, all, limits, permission)
     });
-    let own = accounts
-        .rows
-        .iter()
-        .map(|row| (row.account, row.instrument, accounts.own_limits(row).copied(), row.permission));
-    for (account, instrument, limits, permission) in of_all.chain(own) {
+    for (account, instrument, limits, permission) in of_all.chain(accounts.overrides()) {
         if let Some(limits) = limits {
             write_event(to, metadata, &LimitsChanged { account, instrument, limits, act });
         }
@@ -116,8 +108,8 @@ fn settings(exchange: &Exchange, metadata: EventMetadata, to: &mut Vec<u8>) {
             write_event(to, metadata, &PermissionChanged { account, instrument, permission, reserved, act });
         }
     }
-    for (participant, found) in (0..).map(ParticipantId).zip(accounts.participants.iter()) {
-        let verification = found.map_or(Verification::Verified, |found| found.verification);
+    for (participant, found) in accounts.participants() {
+        let verification = found.verification;
         if verification != Verification::Verified {
             write_event(
                 to,

@@ -5,23 +5,18 @@
 //! due, a command without attachments tries the fast path in `fast_path` first. Everything else takes the
 //! general path.
 
-use crate::accounts::Accounts;
-use crate::accounts::name_prefixes::NamePrefixes;
-use crate::administration::customer_terms::CustomerSettings;
 use crate::administration::proposals::Proposals;
 use crate::auctions::phases::{reject_command, reject_extra};
 use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::contracts::ContractTimers;
 use crate::contracts::orders::ReduceOnlyOrders;
 use crate::instruments::{Instruments, MatchingTerms};
-use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
 use crate::orders::echoes::EchoId;
 use crate::orders::echoes::{Echoes, StringSource};
 use crate::orders::eviction;
-use crate::orders::expiry::{Expiries, Expiry, Timer};
 use crate::orders::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::pending_cancels::PendingCancels;
 use crate::orders::recent_mass_cancels::RecentMassCancels;
@@ -36,8 +31,8 @@ use crate::sessions::{Owner, Sessions, has_fix_number};
 use app::EventSink;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
-use std::collections::BTreeSet;
-
+use collections::{Expiries, Expiry, Timer};
+use ledger::Ledger;
 use wire::attachment::Renumber;
 use wire::batch::RecalledId;
 use wire::command::{
@@ -51,7 +46,6 @@ use wire::event::{
 };
 use wire::extension::{ChangeIdCheck, IdCheck, LedgerIdCheck};
 use wire::keys::Agent;
-use wire::operators::Balance;
 use wire::{
     AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Chain, ClOrdId, Command, CommandExtension,
     CommandKind, Epoch, EventBody, ExtraCommand, ExtraCommandBody, InstrumentId, Nanos, OrderId, Price, Qty,
@@ -69,6 +63,7 @@ pub const RULES: Rules = exchange_schema::KNOWN_RULES;
 pub struct Exchange {
     pub(crate) limits: Limits,
     pub(crate) epoch: Epoch,
+    /// The active rules version. Change it only with [`Exchange::set_rules`].
     pub(crate) rules: Rules,
     /// When the current trading day began. It is 0 until a day has ended under rules version 2 or later.
     pub(crate) day_began: Nanos,
@@ -77,7 +72,6 @@ pub struct Exchange {
     pub(crate) instruments: Instruments,
     pub(crate) sessions: Sessions,
     pub(crate) disconnects: Disconnects,
-    pub(crate) accounts: Accounts,
     pub(crate) ledger: Ledger,
     /// All open orders, each on one ladder of its instrument.
     pub(crate) orders: OpenOrders,
@@ -89,7 +83,7 @@ pub struct Exchange {
     pub(crate) cl_ord_ids: ClOrdIdIndex,
     pub(crate) mass_cancels: RecentMassCancels,
     pub(crate) pending_cancels: PendingCancels,
-    pub(crate) expiries: Expiries,
+    pub(crate) expiries: Expiries<Slot>,
     pub(crate) stop_index: StopIndex,
     pub(crate) reduce_only: ReduceOnlyOrders,
     pub(crate) contract_timers: ContractTimers,
@@ -97,10 +91,6 @@ pub struct Exchange {
     pub(crate) echoes: Echoes,
     pub(crate) protections: Protections,
     pub(crate) proposals: Proposals,
-    pub(crate) customers: CustomerSettings,
-    pub(crate) name_prefixes: NamePrefixes,
-    /// The balances that a bust or correction made negative. Some may have been repaid since.
-    pub(crate) debts: BTreeSet<Balance>,
     pub(crate) watched_buys: WatchedBuys,
     /// A lower bound on the next time at which an auction call ends automatically or must be rechecked. A
     /// value that is too early only causes a needless check. Not part of the replicated state.
@@ -217,8 +207,7 @@ impl Exchange {
             instruments: Instruments::new(limits.instruments),
             sessions: Sessions::new(limits.sessions),
             disconnects: Disconnects::new(limits.sessions),
-            accounts: Accounts::new(&limits),
-            ledger: Ledger::new(&limits),
+            ledger: Ledger::new(&limits.of_ledger()),
             orders: OpenOrders::new(room),
             session_orders: SessionOrders::new(&limits),
             cl_ord_ids: ClOrdIdIndex::new(limits.names, eviction::reserve(limits.most_open_orders())),
@@ -232,9 +221,6 @@ impl Exchange {
             echoes: Echoes::default(),
             protections: Protections::default(),
             proposals: Proposals::new(),
-            customers: CustomerSettings::default(),
-            name_prefixes: NamePrefixes::new(),
-            debts: BTreeSet::new(),
             watched_buys: WatchedBuys::default(),
             next_call_end: Nanos(u64::MAX),
             scratch: Scratch {
@@ -249,6 +235,11 @@ impl Exchange {
             #[cfg(lockstep_planted)]
             misreading: crate::misreading::Misreading::default(),
         })
+    }
+
+    pub(crate) fn set_rules(&mut self, rules: Rules) {
+        self.rules = rules;
+        self.ledger.set_rules(rules);
     }
 
     /// Touches all allocated memory, so that no command waits for a page fault. Takes as long as clearing it.
@@ -434,7 +425,7 @@ impl Exchange {
         self.has_moving_entries
             || !self.pending_cancels.is_empty()
             || self.expiries.next().is_some_and(|next| next.at <= now)
-            || self.ledger.holds.due(now).is_some()
+            || self.ledger.has_expired_holds(now)
             || self.disconnects.is_any_due(now)
             || self.next_call_end <= now
             || self.contract_timers.next <= now
@@ -448,7 +439,7 @@ impl Exchange {
         if self.expiries.next().is_some_and(|next| next.at <= now) {
             self.expire_orders(context);
         }
-        if self.ledger.holds.due(now).is_some() {
+        if self.ledger.has_expired_holds(now) {
             self.expire_holds(context);
         }
         self.cancel_disconnected(context);
@@ -606,8 +597,8 @@ impl Exchange {
             Command::EpochStart(start) => {
                 self.epoch = input.at.epoch;
                 self.cl_ord_ids.seed(start.nonce ^ start.cluster);
-                self.seed_ledger(start.nonce ^ start.cluster);
-                self.begin_history(context.chain);
+                self.ledger.set_seed(start.nonce ^ start.cluster);
+                self.ledger.begin_history(context.chain);
                 context.events.announce(&EpochStarted {
                     sequencer: start.sequencer,
                     adopted: start.adopted,
@@ -627,13 +618,14 @@ impl Exchange {
                 if { version.rules }.quantities_have_decimals() && !self.rules.quantities_have_decimals() {
                     self.instruments.begin_quantity_decimals();
                 }
-                let before = std::mem::replace(&mut self.rules, version.rules);
+                let before = self.rules;
+                self.set_rules(version.rules);
                 if self.rules.market_orders_name_no_price() && !before.market_orders_name_no_price() {
                     self.separate_market_orders();
                     self.begin_price_states();
-                    self.find_limited_participants();
+                    self.ledger.find_limited_participants();
                 }
-                self.begin_history(context.chain);
+                self.ledger.begin_history(context.chain);
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
                 if self.rules.isolates_customers() && !before.isolates_customers() {
                     self.find_customers(context);
@@ -717,7 +709,9 @@ impl Exchange {
                 self.execute_settings(body, body.act, context, Self::withdraw_proposal);
             }
             ExtraCommand::SetCustomerTerms(body) => {
-                self.execute_settings(body, body.act, context, Self::set_customer_terms);
+                self.execute_settings(body, body.act, context, |exchange, body| {
+                    exchange.ledger.set_customer_terms(body)
+                });
             }
             ExtraCommand::SetCustomerLimits(body) => {
                 self.execute_settings(body, body.act, context, Self::set_customer_limits);
@@ -755,10 +749,10 @@ impl Exchange {
             // If the active rules version has no ledger batches, the command is ignored. No rejection is
             // needed, because gateways send no batches under such a version.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
-                self.execute_batch(batch, false, context)
+                self.execute_batch(batch, false, context);
             }
             ExtraCommand::MassQuote(quote) if self.rules.has_quotes() => {
-                self.mass_quote(quote, None, context)
+                self.mass_quote(quote, None, context);
             }
             _ => {}
         }

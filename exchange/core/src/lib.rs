@@ -1,15 +1,17 @@
-//! The deterministic exchange: sessions, accounts, instruments, order books and matching. The rulebook is
+//! The deterministic exchange: sessions, instruments, order books and matching, on top of a ledger. The rulebook is
 //! docs/internals/matching.md.
 //!
 //! The [`Exchange`] is an [`app::Machine`], so a [`Replica`] applies the frames of the log to it. `executor`
 //! decodes each frame and calls [`Exchange::execute`].
 //!
 //! A new order passes through `exchange` (dispatch), `orders::new_order` (acceptance), `orders::checks`,
-//! `accounts::settlement` (funds), `orders::matching`, `orders::open_orders` (the resting order) and
-//! `sessions` (reports). Plain limit orders take the fast path in `fast_path`, with the same result.
-//! `orders::cl_ord_ids` and `orders::eviction` detect duplicate ClOrdIDs. Money transfers are in `ledger`
-//! (docs/internals/ledger.md). `sessions::keys` authorises requests that one session sends on behalf of
-//! another session or an API key.
+//! `orders::matching`, `orders::open_orders` (the resting order) and `sessions` (reports). Plain limit orders
+//! take the fast path in `fast_path`, with the same result. `orders::cl_ord_ids` and `orders::eviction` detect
+//! duplicate ClOrdIDs. `sessions::keys` authorises requests that one session sends on behalf of another session
+//! or an API key.
+//!
+//! The crate `ledger` owns all accounts, money and shares. Orders call it to reserve, settle and release, and
+//! `ledger_calls` passes transfers to it.
 //!
 //! The `engine` crate wraps all this in a cluster node and stores its snapshots.
 //!
@@ -45,19 +47,10 @@
 //!   therefore hash to neighbouring cache lines of the index, at most eight per line.
 //! - A new order is passed by reference and copied once, when it rests. Events report the same record that
 //!   rests.
-//! - Ledger accounts are numbered from 2²⁰, above the highest possible limit for configured accounts, so that
-//!   raising that limit causes no overlap.
-//! - The ledger's hash tables grow one bucket at a time (linear hashing) and its lists grow within reserved
-//!   address space, so no request waits while millions of entries move.
-//! - A single command in the source cluster moves an account to another cluster. From then on, the engine
-//!   itself forwards all money that the account has or receives as cross-cluster transfers. So a move has no
-//!   steps that a failure could interrupt, coordinators need not know about it, and the log always shows what
-//!   is still in flight. The owner opens the destination account in the usual way, because no cluster trusts
-//!   another to say who owns an account.
 //! - Frames queue in the engine's ring buffer, so upcoming commands are known in advance. Each frame is
 //!   decoded once, and the exchange prefetches its data while executing earlier frames (`lookahead.rs`).
 //! - Plain limit orders, their cancels, replaces and fills, and plain transfers have a fast path
-//!   (`fast_path`, `ledger/fast_path.rs`). Even with its steps inlined, the general path needs 50% more
+//!   (`fast_path`, here and in the ledger). Even with its steps inlined, the general path needs 50% more
 //!   instructions for a new order. The fast path never rejects: it only reads until it knows that the general
 //!   path would accept the command, and otherwise falls back to the general path.
 //! - An API key is identified by a session id, and another session, the *agent*, sends its requests. Orders,
@@ -66,45 +59,38 @@
 
 #![forbid(unsafe_code)]
 
-pub mod instruments;
-pub mod limits;
-
-pub mod sessions;
-
-pub mod snapshot;
-
-#[cfg(lockstep_planted)]
-pub mod misreading;
-
-mod accounts;
 mod administration;
 mod auctions;
 mod audit;
-mod collections;
 mod contracts;
 mod definitions;
 mod exchange;
 mod executor;
 mod fast_path;
-mod ledger;
+pub mod instruments;
+mod ledger_calls;
+pub mod limits;
 mod lookahead;
+#[cfg(lockstep_planted)]
+pub mod misreading;
 mod orders;
 mod quotes;
 mod sequenced;
+pub mod sessions;
 mod sink;
+pub mod snapshot;
 mod view;
 
-pub use accounts::{Cash, Holding};
 pub use administration::raised_limits::LimitUsage;
 pub use app::{Divergence, EventSink, LOOKAHEAD, Replica};
 pub use audit::Violation;
 pub use exchange::{Exchange, RULES};
 pub use instruments::Instrument;
+pub use ledger::{Cash, HoldView, Holding};
 pub use limits::{Limits, LimitsError};
 pub use orders::checks::InstrumentChecks;
 pub use sequenced::Sequenced;
 pub use sessions::disconnects::CancelOnDisconnectState;
 pub use sessions::{DeliveryState, Owner, Session};
-
 pub use snapshot::SnapshotError;
-pub use view::{BookView, ContractView, HoldView, LevelView};
+pub use view::{BookView, ContractView, LevelView};

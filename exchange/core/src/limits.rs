@@ -1,36 +1,24 @@
 //! Limits of the exchange, and the proof that no sum overflows within them.
 
-use crate::accounts::{Cash, HoldingRow};
 use crate::orders::Order;
 use crate::orders::trades::Trade;
 use crate::sessions::Session;
+use ledger::{Capacity, Cash, Holding};
+pub use ledger::{
+    MAX_ACCOUNTS, MAX_CURRENCIES, MAX_HOLDINGS, MAX_MONEY, MAX_NAMES, MAX_PARTICIPANTS, MAX_SHARES,
+};
 use wire::command::EngineLimit;
 use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Money, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// Upper limit of `Limits::resting_orders`.
 pub const MAX_RESTING_ORDERS: u32 = 1 << 23;
-/// Upper limit of `Limits::names`.
-pub const MAX_NAMES: u32 = 1 << 28;
 /// Upper limit of `Limits::instruments`.
 pub const MAX_INSTRUMENTS: u32 = 1 << 16;
 /// Upper limit of `Limits::sessions`.
 pub const MAX_SESSIONS: u32 = 1 << 20;
-/// Upper limit of `Limits::accounts`.
-pub const MAX_ACCOUNTS: u32 = 1 << 20;
-/// Upper limit of `Limits::holdings`.
-pub const MAX_HOLDINGS: u32 = 1 << 24;
-/// Upper limit of `Limits::participants`.
-pub const MAX_PARTICIPANTS: u32 = 1 << 20;
-/// Upper limit of `Limits::currencies`.
-pub const MAX_CURRENCIES: u32 = 1 << 8;
 /// Upper limit of `Limits::trades`.
 pub const MAX_TRADES: u32 = 1 << 26;
-/// The most money of one currency that the exchange can hold.
-pub const MAX_MONEY: Money = Money(1 << 100);
-/// The most shares of one instrument that the exchange can hold.
-pub const MAX_SHARES: Qty = Qty(1 << 60);
 /// The most decimal places of a currency's smallest unit.
 pub const MAX_CURRENCY_DECIMALS: u8 = 18;
 /// A currency may have at most this many more decimals than an instrument's price and quantity combined.
@@ -169,7 +157,7 @@ impl Limits {
         part(self.resting_orders, size_of::<Order>() + ORDER)
             + part(self.names, NAME)
             + part(self.trades, size_of::<Trade>())
-            + part(self.holdings, size_of::<HoldingRow>() + 64)
+            + part(self.holdings, Holding::STORED_LEN + 64)
             + part(self.instruments, INSTRUMENT)
             + part(self.sessions, size_of::<Session>() + 32)
             + part(self.participants, PARTY)
@@ -209,6 +197,12 @@ impl Limits {
             ("levels", self.levels, MAX_RESTING_ORDERS),
             ("events_reserved", self.events_reserved, MAX_RESTING_ORDERS),
         ]
+    }
+
+    /// The limits that concern the ledger.
+    pub(crate) fn of_ledger(&self) -> Capacity {
+        let Self { participants, accounts, currencies, instruments, holdings, names, .. } = *self;
+        Capacity { participants, accounts, currencies, instruments, holdings, names }
     }
 
     /// The maximum number of open orders since rules version 3. Their ClOrdIDs cannot be evicted, so they may

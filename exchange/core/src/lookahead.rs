@@ -9,11 +9,11 @@
 //! Prefetching never changes the replicated state. Its results may be stale by the time the command executes,
 //! so execution verifies them.
 
-use crate::accounts::HoldingId;
 use crate::exchange::Exchange;
 use crate::orders::cl_ord_ids::ClOrdIdRef;
 use app::LOOKAHEAD;
 use book::Slot;
+use ledger::HoldingId;
 use wire::command::{
     OpenAccount, ResolveHold, ResolveSent, SendMoney, Side, Terms, TransferLegs, TransferMoney,
 };
@@ -27,7 +27,7 @@ const CACHED_HOLDINGS: usize = 2_048;
 const CACHED_INSTRUMENTS: usize = 256;
 
 /// The size of the rings that hold prefetch results by sequence number. Must be a power of two.
-pub(crate) const REMEMBERED: usize = 32;
+const REMEMBERED: usize = 32;
 const _: () = assert!(REMEMBERED.is_power_of_two() && REMEMBERED > LOOKAHEAD);
 
 /// A command moves on to its next prefetch stage after this many more commands have entered the same
@@ -141,7 +141,7 @@ impl Exchange {
             | Command::SendMoney(&SendMoney { session, .. })
             | Command::ResolveSent(&ResolveSent { session, .. })
             | Command::TransferLegs(&TransferLegs { session, .. }) => {
-                self.ledger.announce(&self.accounts.opened, seq, command, self.sessions.participant(session));
+                self.ledger.announce(seq, command, self.sessions.participant(session));
             }
             _ => {}
         }
@@ -151,7 +151,7 @@ impl Exchange {
     /// pays off.
     #[inline(always)]
     fn is_wide(&self) -> bool {
-        self.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
+        self.ledger.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
     }
 
     #[inline(always)]
@@ -207,7 +207,7 @@ impl Exchange {
         if self.is_wide() {
             self.instruments.prefetch(order.instrument());
             if order.holding != HoldingId::NONE {
-                self.accounts.prefetch_holding(order.holding);
+                self.ledger.accounts.prefetch_holding(order.holding);
             }
         }
     }
@@ -219,7 +219,7 @@ impl Exchange {
         let Terms { instrument, side, price, .. } = *terms;
         self.sessions.prefetch(session);
         self.instruments.prefetch(instrument);
-        self.accounts.prefetch_index(account, instrument);
+        self.ledger.accounts.prefetch_index(account, instrument);
         *self.lookahead.entries.advance() = Entry { instrument, side, price, account };
 
         let Entry { instrument, account, .. } = *self.lookahead.entries.due_for(1);
@@ -227,8 +227,8 @@ impl Exchange {
             self.orders.prefetch_ladder(found.market.book(Side::Buy));
             self.orders.prefetch_ladder(found.market.book(Side::Sell));
             if account != AccountId(0) {
-                self.accounts.prefetch_probable_holding(account, instrument);
-                self.accounts.prefetch_cash(account, found.market.currency);
+                self.ledger.accounts.prefetch_probable_holding(account, instrument);
+                self.ledger.accounts.prefetch_cash(account, found.market.currency);
             }
         }
 

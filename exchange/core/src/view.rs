@@ -1,6 +1,5 @@
 //! Read access to the state: books, orders, sessions, balances.
 
-use crate::accounts::{Cash, Holding};
 use crate::audit::Violation;
 use crate::exchange::Exchange;
 use crate::instruments::{Instrument, MatchingTerms};
@@ -9,12 +8,13 @@ use crate::orders::open_orders::OpenOrders;
 use crate::sessions::Session;
 use crate::sessions::disconnects::CancelOnDisconnectState;
 use book::{LadderId, Level};
+use ledger::{Cash, HoldView, Holding};
 use wire::command::{AccountStatus, Overdraft, Side};
 use wire::contracts::{Contract, ContractPosition};
 use wire::event::OrderView;
 use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Epoch, InstrumentId, Money, Nanos,
-    ParticipantId, Price, Qty, Rules, Seq, SessionId,
+    AccountId, AccountName, CurrencyCode, CurrencyId, Epoch, InstrumentId, Money, Nanos, ParticipantId,
+    Price, Qty, Rules, Seq, SessionId,
 };
 
 /// One price level, summed.
@@ -35,25 +35,6 @@ pub struct LevelView {
 pub struct BookView<'a> {
     pub(crate) orders: &'a OpenOrders,
     pub(crate) market: &'a MatchingTerms,
-}
-
-/// An open hold: money reserved for a pending transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct HoldView {
-    /// The participant that placed the hold.
-    pub participant: ParticipantId,
-    /// The id of the request that placed the hold.
-    pub id: ClOrdId,
-    /// The account that pays.
-    pub debit: AccountId,
-    /// The account that receives.
-    pub credit: AccountId,
-    /// The currency.
-    pub currency: CurrencyId,
-    /// The reserved amount.
-    pub amount: Money,
-    /// When it expires; 0 for never.
-    pub expires: Nanos,
 }
 
 /// A contract that has not been removed.
@@ -106,7 +87,7 @@ impl Exchange {
     /// A contract, unless it has been removed.
     #[must_use]
     pub fn contract(&self, id: InstrumentId) -> Option<ContractView<'_>> {
-        let listed = self.accounts.contracts.listed.get(&id)?;
+        let listed = self.ledger.accounts.contracts().listed(id)?;
         Some(ContractView {
             id,
             contract: listed.contract,
@@ -117,22 +98,18 @@ impl Exchange {
 
     /// All contracts, by id.
     pub fn contracts(&self) -> impl Iterator<Item = ContractView<'_>> {
-        self.accounts.contracts.listed.keys().filter_map(|id| self.contract(*id))
+        self.ledger.accounts.contracts().iter().filter_map(|(id, _)| self.contract(id))
     }
 
     /// An account's position in a contract, which may be empty.
     #[must_use]
     pub fn position(&self, account: AccountId, contract: InstrumentId) -> ContractPosition {
-        self.accounts.contracts.position((contract, account))
+        self.ledger.accounts.contracts().position((contract, account))
     }
 
     /// All positions that are not empty, by contract and account.
     pub fn positions(&self) -> impl Iterator<Item = (AccountId, InstrumentId, ContractPosition)> {
-        self.accounts
-            .contracts
-            .positions
-            .iter()
-            .map(|(&(id, account), &(position, _))| (account, id, position))
+        self.ledger.accounts.contracts().positions().map(|((id, account), position)| (account, id, position))
     }
 
     /// The current capacity limits: the initial ones, unless the log has changed them.
@@ -158,6 +135,12 @@ impl Exchange {
     #[must_use]
     pub fn day_began(&self) -> Nanos {
         self.day_began
+    }
+
+    /// The [age](wire::FrameHeader::age) above which an order is rejected as too old.
+    #[must_use]
+    pub fn max_order_age(&self) -> Nanos {
+        self.max_order_age
     }
 
     /// The instrument with this number.
@@ -228,98 +211,95 @@ impl Exchange {
     /// An account's money in a currency; zero if the account or the currency does not exist.
     #[must_use]
     pub fn cash(&self, account: AccountId, currency: CurrencyId) -> Cash {
-        self.accounts.cash(account, currency)
+        self.ledger.accounts.cash(account, currency)
     }
 
     /// Finds an account by name. An all-digit name is the id of a configured account; any other refers to an
     /// opened account.
     #[must_use]
     pub fn account(&self, name: &AccountName) -> Option<AccountId> {
-        self.find_account(name)
+        self.ledger.find_account(name)
     }
 
     /// An account's status and overdraft setting; `None` if it does not exist.
     #[must_use]
     pub fn account_status(&self, account: AccountId) -> Option<(AccountStatus, Overdraft)> {
-        self.accounts.terms(account).map(|terms| (terms.status, terms.overdraft))
+        self.ledger.account_status(account)
     }
 
     /// For an account that has moved to another cluster, the transit account through which its money is
     /// forwarded there. `None` if it has not moved.
     #[must_use]
     pub fn moved_to(&self, account: AccountId) -> Option<AccountId> {
-        self.ledger.moved.get(&account).copied()
+        self.ledger.moved_to(account)
     }
 
     /// The name of an account of the ledger.
     #[must_use]
     pub fn account_name(&self, account: AccountId) -> Option<AccountName> {
-        self.accounts.opened.name(account)
+        self.ledger.account_name(account)
     }
 
     /// The full strings of the account names, and of the ids of open orders and holds, that do not fit in 20
     /// bytes.
     pub fn long_ids(&self) -> impl Iterator<Item = &str> {
         let of_orders = self.orders.slots().flat_map(|(_, order)| self.echoes.get(order.echo).strings());
-        self.ledger.strings.kept.values().map(|string| &**string).chain(of_orders)
+        self.ledger.long_strings().chain(of_orders)
     }
 
     /// The full string of an account name, even if it is too long for its 20-byte key.
     #[must_use]
     pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {
-        use wire::strings::IdString;
-        let kept = self.ledger.strings.kept.get(&crate::ledger::strings::of_account(name));
-        kept.map_or_else(|| IdString::Key(name.text()), |string| IdString::Attached(string))
+        self.ledger.account_string(name)
     }
 
     /// The accounts that clients have opened, with their names and participants, by number.
     pub fn opened_accounts(&self) -> impl Iterator<Item = (AccountId, AccountName, ParticipantId)> {
-        self.accounts.opened.iter().map(|(account, name, terms)| (account, name, terms.participant))
+        self.ledger.opened_accounts()
     }
 
     /// The open holds, in no particular order.
     pub fn holds(&self) -> impl Iterator<Item = HoldView> {
-        self.ledger.holds.iter().map(|hold| HoldView {
-            participant: hold.participant,
-            id: hold.id,
-            debit: hold.debit,
-            credit: hold.credit,
-            currency: hold.currency,
-            amount: hold.amount,
-            expires: self.ledger.holds.expires(hold),
-        })
+        self.ledger.holds()
     }
 
     /// An account's position and open orders in an instrument.
     #[must_use]
     pub fn holding(&self, account: AccountId, instrument: InstrumentId) -> Holding {
-        self.accounts
+        self.ledger
+            .accounts
             .find_holding(account, instrument)
-            .map_or_else(Holding::default, |id| *self.accounts.holding(id))
+            .map_or_else(Holding::default, |id| *self.ledger.accounts.holding(id))
     }
 
     /// Deposits less withdrawals in a currency: what the house account `bank` owes. All balances and the
     /// collected fees add up to it.
     #[must_use]
     pub fn deposited(&self, currency: CurrencyId) -> Money {
-        self.accounts.currency(currency).map_or(Money(0), |currency| currency.moved)
+        self.ledger.accounts.currency(currency).map_or(Money(0), |currency| currency.moved)
     }
 
     /// Deposits less withdrawals of an instrument's shares. All positions add up to it.
     #[must_use]
     pub fn deposited_shares(&self, instrument: InstrumentId) -> i128 {
-        self.instrument(instrument).map_or(0, |_| self.accounts.shares(instrument))
+        self.instrument(instrument).map_or(0, |_| self.ledger.accounts.shares(instrument))
     }
 
     /// The currencies, each with its code and decimals.
     pub fn currencies(&self) -> impl Iterator<Item = (CurrencyId, CurrencyCode, u8)> {
-        self.accounts.currencies().map(|(id, currency)| (id, currency.code, currency.decimals))
+        self.ledger.accounts.currencies().map(|(id, currency)| (id, currency.code, currency.decimals))
     }
 
     /// The fees that the exchange has collected in a currency: the balance of the house account `fees`.
     #[must_use]
     pub fn collected(&self, currency: CurrencyId) -> Money {
-        self.accounts.currency(currency).map_or(Money(0), |currency| currency.collected)
+        self.ledger.accounts.currency(currency).map_or(Money(0), |currency| currency.collected)
+    }
+
+    /// How many balances are still below zero after a bust or correction.
+    #[must_use]
+    pub fn unpaid_debts(&self) -> usize {
+        self.ledger.unpaid_debts()
     }
 
     /// The number of open orders, including untriggered stops and orders waiting for an auction.
@@ -359,16 +339,19 @@ impl Exchange {
     /// The code of a currency, and the decimal places of its smallest unit.
     #[must_use]
     pub fn currency(&self, currency: CurrencyId) -> Option<(CurrencyCode, u8)> {
-        self.accounts.currency(currency).map(|found| (found.code, found.decimals))
+        self.ledger.accounts.currency(currency).map(|found| (found.code, found.decimals))
     }
 
     /// All non-zero balances, available or reserved, by account and currency.
     pub fn cash_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> {
-        self.all_balances().filter(|(_, _, cash)| *cash != Cash::default())
+        self.ledger.all_balances().filter(|(_, _, cash)| *cash != Cash::default())
     }
 
     /// Positions and open orders of all accounts, in the order of the first use.
     pub fn holdings(&self) -> impl Iterator<Item = (AccountId, InstrumentId, &Holding)> {
-        self.accounts.holdings().map(|(_, account, instrument, holding)| (account, instrument, holding))
+        self.ledger
+            .accounts
+            .holdings()
+            .map(|(_, account, instrument, holding)| (account, instrument, holding))
     }
 }

@@ -1,19 +1,20 @@
 //! Trade busts and corrections. Since rules version 2, they also update the filled quantity and status of
 //! both orders.
 
-use crate::accounts::debts::report_debts;
 use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount};
 use crate::orders::eviction::KnownOrder;
 use crate::orders::trades::{Trade, TradeParty};
 use crate::orders::{Addressee, Subject};
-use wire::command::{BustTrade, CorrectTrade, Side};
+use ledger::HoldingId;
+use wire::command::{BustTrade, CorrectTrade, OperatorAction, Side};
 use wire::event::{OrderStatus, OrderView, RejectReason, TradeBusted, TradeCorrected, TradeSide};
 use wire::extension::{ExecutionChange, Extended, LastReport, OrderState};
 use wire::operators::{Debt, UnlessDebt};
 use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{ClOrdId, CommandKind, Notional, Price, Qty};
+use wire::{AttachmentKind, ClOrdId, CommandKind, Notional, Price, Qty};
+use zerocopy::IntoBytes;
 
 /// Price and quantity of an execution; both 0 after a bust.
 pub(crate) type PriceQty = (Price, Qty);
@@ -132,13 +133,15 @@ impl Exchange {
             reject_command(kind, reason, context);
             return None;
         }
-        let (before, mut is) = (self.available_around(was), Trade { busted: corrected.is_none(), ..*was });
+        let market = self.instruments.existing(was.instrument).market;
+        let before = self.ledger.available_around(&market, was.buyer.account, was.seller.account);
+        let mut is = Trade { busted: corrected.is_none(), ..*was };
         self.rebook(was, true);
         if let Some(terms) = corrected {
             (is.price, is.qty) = terms;
             (is.buyer.fee, is.seller.fee) = self.rebook(&is, false);
         }
-        let debts = self.debts_since(&before);
+        let debts = self.ledger.debts_since(&before);
         if debts.is_empty() || context.attachments.value::<UnlessDebt>().is_none() {
             return Some((is, debts));
         }
@@ -149,6 +152,28 @@ impl Exchange {
         reject_command(kind, RejectReason::InsufficientFunds, context);
         report_debts(&debts, context);
         None
+    }
+
+    /// Records and reports the debts from a bust or correction.
+    fn record_debts(&mut self, debts: &[Debt], act: OperatorAction, context: &mut CommandContext<'_>) {
+        self.ledger.record_debts(debts);
+        if !debts.is_empty() {
+            // Report debts in a separate event. The other events go to the buyer and the seller, who must not
+            // see each other's balances.
+            self.announce_unchanged_limit(act, context);
+            report_debts(debts, context);
+        }
+    }
+
+    /// Points both sides of a stored trade at their accounts' current holdings, and creates any that have
+    /// been freed since the trade.
+    fn find_holdings_of(&mut self, trade: &mut Trade) -> Result<(), RejectReason> {
+        for party in [&mut trade.buyer, &mut trade.seller] {
+            if party.holding != HoldingId::NONE {
+                party.holding = self.ledger.accounts.borrow_holding(party.account, trade.instrument)?;
+            }
+        }
+        Ok(())
     }
 
     /// Amends the order on one side of the trade, and puts its current ClOrdID into the report.
@@ -163,8 +188,22 @@ impl Exchange {
     fn rebook(&mut self, trade: &Trade, undo: bool) -> (wire::Money, wire::Money) {
         let market = self.instruments.existing(trade.instrument).market;
         let Trade { buyer, seller, .. } = trade;
-        let bought = self.accounts.rebook_fill(&market, buyer, Side::Buy, trade.price, trade.qty, undo);
-        let sold = self.accounts.rebook_fill(&market, seller, Side::Sell, trade.price, trade.qty, undo);
+        let bought = self.ledger.accounts.rebook_fill(
+            &market,
+            (buyer.holding, buyer.rate),
+            Side::Buy,
+            trade.price,
+            trade.qty,
+            undo,
+        );
+        let sold = self.ledger.accounts.rebook_fill(
+            &market,
+            (seller.holding, seller.rate),
+            Side::Sell,
+            trade.price,
+            trade.qty,
+            undo,
+        );
         (bought, sold)
     }
 
@@ -243,4 +282,9 @@ fn open_order_state(view: &OrderView) -> OrderState {
 fn closed_order_state(status: OrderStatus, filled: FilledAmount) -> OrderState {
     let FilledAmount { cum, notional } = filled;
     OrderState { cum, leaves: Qty(0), notional, status, reserved: [0; 7] }
+}
+
+/// Attaches the debts to the last event.
+fn report_debts(debts: &[Debt], context: &mut CommandContext<'_>) {
+    context.events.change_last(|attached| attached.add_bytes(AttachmentKind::Debts, debts.as_bytes()));
 }

@@ -3,19 +3,15 @@
 
 use crate::auctions::phases::reject_extra;
 use crate::exchange::{CommandContext, Exchange};
-use crate::ledger::strings;
 use crate::limits::{MAX_HOLDINGS, MAX_PARTICIPANTS, MAX_SESSIONS};
 use crate::sessions::keys::Key;
-use wire::command::{EngineLimit, Verification};
+use wire::command::{EngineLimit, OperatorAction, Verification};
 use wire::customers::FIRST_CREATED;
-use wire::event::{
-    AccountOpened, ParticipantDefined, RejectReason, SessionAssigned, SessionNamed, VerificationChanged,
-};
-use wire::extra::{CreateCustomer, OpenAccountFor, SetSession};
+use wire::event::{ParticipantDefined, RejectReason, SessionAssigned, SessionNamed, VerificationChanged};
+use wire::extra::{CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, SetSession};
 use wire::keys::{ApiKey, TokenHash};
 use wire::{
-    AccountId, AccountName, AttachmentBuffer, Attachments, ClOrdId, CompId, ExtraCommandKind, ParticipantId,
-    ParticipantName, SessionId,
+    AttachmentBuffer, CompId, ExtraCommandKind, InstrumentId, ParticipantId, ParticipantName, SessionId,
 };
 
 /// The holdings limit is raised automatically to provide at least this many holdings per customer.
@@ -32,16 +28,18 @@ impl Exchange {
     pub(crate) fn create_customer(&mut self, command: &CreateCustomer, context: &mut CommandContext<'_>) {
         let CreateCustomer { name, account, verification, scopes, expires, token, act } = *command;
         let key = (token != TokenHash::NONE).then_some(ApiKey { token, expires, scopes, is_revoked: 0 });
-        let checked = next_number(self.accounts.participants.used(), MAX_PARTICIPANTS).and_then(|number| {
-            if !name.is_empty() && ParticipantName::new(name.as_bytes()) != Ok(name) {
-                return Err(RejectReason::OutOfRange);
-            }
-            // The new participant's id may still be beyond the tables' capacity, so check on behalf of
-            // participant 0, which has no accounts either.
-            self.check_account_for(ParticipantId(0), account, context)?;
-            key.iter().try_for_each(|key| self.check_new_key(key, context.timestamp))?;
-            Ok(ParticipantId(number))
-        });
+        let checked =
+            next_number(self.ledger.accounts.participants_used(), MAX_PARTICIPANTS).and_then(|number| {
+                if !name.is_empty() && ParticipantName::new(name.as_bytes()) != Ok(name) {
+                    return Err(RejectReason::OutOfRange);
+                }
+                // The new participant's id may still be beyond the tables' capacity, so check on behalf of
+                // participant 0, which has no accounts either.
+                self.ledger.check_account_for(ParticipantId(0), account, context.attachments)?;
+                key.iter()
+                    .try_for_each(|key| self.sessions.keys.check_new(key, self.rules, context.timestamp))?;
+                Ok(ParticipantId(number))
+            });
         let participant = match checked {
             Ok(participant) => participant,
             Err(reason) => return reject_extra(ExtraCommandKind::CreateCustomer, reason, context),
@@ -51,10 +49,11 @@ impl Exchange {
             let needed = HOLDINGS_PER_CUSTOMER * (participant.0 - FIRST_CREATED + 1);
             self.ensure_capacity_for(EngineLimit::Holdings, needed, MAX_HOLDINGS, act, context);
         }
-        self.accounts.define_participant(participant).expect("the number is free and below the limit");
+        self.ledger.accounts.define_participant(participant).expect("the number is free and below the limit");
         context.events.announce(&ParticipantDefined { participant, reserved: [0; 4], name });
         if verification != Verification::Verified {
-            self.accounts.participant_mut(participant).expect("it is defined").verification = verification;
+            self.ledger.accounts.participant_mut(participant).expect("it is defined").verification =
+                verification;
             context.events.announce(&VerificationChanged {
                 participant,
                 verification,
@@ -62,89 +61,45 @@ impl Exchange {
                 act,
             });
         }
-        let first = self.open_for(participant, account, context);
+        let first = self.ledger.open_for(participant, account, context.attachments, context.events);
         if self.rules.isolates_customers() {
-            self.make_customer(participant, first, account);
+            self.ledger.make_customer(participant, first, account);
         }
         if let Some(state) = key {
-            let key = self.add_key(Key { participant, state }).expect("it was checked");
-            self.announce_key_state(key, context);
+            let key = self
+                .sessions
+                .keys
+                .add(Key { participant, state }, &mut self.session_orders)
+                .expect("it was checked");
+            self.sessions.announce_key(key, context.events);
         }
     }
 
     pub(crate) fn open_account_for(&mut self, command: &OpenAccountFor, context: &mut CommandContext<'_>) {
         let OpenAccountFor { participant, account, .. } = *command;
-        let known = self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
-        match known.and_then(|_| self.check_account_for(participant, account, context)) {
-            Ok(()) => _ = self.open_for(participant, account, context),
+        let known = self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
+        match known.and_then(|_| self.ledger.check_account_for(participant, account, context.attachments)) {
+            Ok(()) => _ = self.ledger.open_for(participant, account, context.attachments, context.events),
             Err(reason) => reject_extra(ExtraCommandKind::OpenAccountFor, reason, context),
         }
     }
 
-    fn check_account_for(
-        &self,
-        participant: ParticipantId,
-        name: AccountName,
-        context: &CommandContext<'_>,
-    ) -> Result<(), RejectReason> {
-        if !self.rules.has_changing_markets() {
-            return Err(RejectReason::OutOfRange);
+    pub(crate) fn set_customer_limits(&mut self, command: &SetCustomerLimits) -> Result<(), RejectReason> {
+        let instrument = command.instrument;
+        if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
+            return Err(RejectReason::UnknownInstrument);
         }
-        let owner =
-            self.find_opened(&name).and_then(|found| Some((found, self.accounts.terms(found)?.participant)));
-        if let Some((found, owner)) = owner.filter(|_| self.rules.isolates_customers()) {
-            // The name is taken. Return `AlreadyDefined` only if this command is a retry of the one that
-            // opened the account. A sign-up service treats that reason as success, and would otherwise send
-            // the customer's money to someone else's account.
-            let is_repeated = if participant == ParticipantId(0) {
-                self.first_account(owner) == Some(found)
-            } else {
-                owner == participant
-            };
-            return Err(if is_repeated {
-                RejectReason::AlreadyDefined
-            } else {
-                RejectReason::AccountNotPermitted
-            });
-        }
-        self.check_unused_name(&name)?;
-        let string = context.attachments.string_of(name.to_id());
-        if self.is_deceptive_name(&string) {
-            return Err(RejectReason::OutOfRange);
-        }
-        // Participant 0 stands for a customer that is being created. It may have chosen its account's name
-        // itself, through a sign-up service, so it must not take a name reserved for the payment service.
-        if participant == ParticipantId(0) && self.is_service_name(&string)
-            || self.is_reserved_name(&name, participant)
-            || self.is_name_of_another(name, participant, [context.attachments, Attachments::NONE])
-        {
-            return Err(RejectReason::NotPermitted);
-        }
-        if self.accounts.opened.places().has_capacity(participant) {
-            Ok(())
-        } else {
-            Err(RejectReason::BookFull)
-        }
+        self.ledger.set_customer_limits(command)
     }
 
-    fn open_for(
-        &mut self,
-        participant: ParticipantId,
-        name: AccountName,
-        context: &mut CommandContext<'_>,
-    ) -> AccountId {
-        let account = self.open_named(name, participant);
-        context.events.announce(&AccountOpened { account, participant, name, request: ClOrdId::default() });
-        if let Some(string) = context.attachments.attached_string(name.to_id()) {
-            self.ledger.strings.kept.insert(strings::of_account(name), string.into());
-            let mut attached = AttachmentBuffer::default();
-            attached.add_string(string.as_bytes());
-            context.events.attach(attached.get());
+    /// Identifies existing customers when rules version 7 is activated, and announces the quotas that some get.
+    pub(crate) fn find_customers(&mut self, context: &mut CommandContext<'_>) {
+        for (participant, terms) in
+            self.ledger.find_customers(|of| self.session_orders.count_of_participant(of))
+        {
+            let command = SetCustomerTerms { participant, terms, act: OperatorAction::default() };
+            self.announce_executed(&command, command.act, context);
         }
-        if self.rules.isolates_customers() {
-            self.reserve_prefix(name, participant);
-        }
-        account
     }
 
     pub(crate) fn set_session(&mut self, command: &SetSession, context: &mut CommandContext<'_>) {
@@ -167,7 +122,7 @@ impl Exchange {
         if !self.rules.has_changing_markets() || CompId::new(comp_id.as_bytes()) != Ok(comp_id) {
             return Err(RejectReason::OutOfRange);
         }
-        self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
+        self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
         let mut sessions = (0..).map(SessionId).zip(self.sessions.iter()).take(self.sessions.used());
         if let Some((session, found)) = sessions.find(|(_, found)| found.comp_id == comp_id) {
             // An update may not change the participant or the protocol version, because the session's

@@ -2,7 +2,6 @@
 //! money and shares, and set limits and permissions.
 
 pub(crate) mod corrections;
-pub(crate) mod customer_terms;
 pub(crate) mod customers;
 pub(crate) mod proposals;
 pub(crate) mod quarantine;
@@ -15,6 +14,7 @@ use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid, base_digits};
 use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
 use crate::sessions::MovedSession;
 use crate::sessions::drop_copies::DropCopySource;
+use ledger::Market;
 use twox_hash::XxHash3_64;
 use wire::auction::PriceControls;
 use wire::batch::MovementId;
@@ -108,7 +108,8 @@ impl Exchange {
         let controls = attached_controls(context).ok()?;
         let mut market = self.changed_terms(&MarketTerms::of(&terms), context)?;
         market.base = context.attachments.value().map_or(CurrencyId(0), |BaseAsset(base)| base);
-        let base_digits = base_digits(&terms, market.base, &self.accounts).filter(|_| !market.is_delisted)?;
+        let base_digits =
+            base_digits(&terms, market.base, &self.ledger.accounts).filter(|_| !market.is_delisted)?;
         self.add_instrument(&terms)?;
         self.instruments.set_market_terms(terms.instrument, &market, base_digits);
         Some((controls, market))
@@ -118,7 +119,7 @@ impl Exchange {
     pub(crate) fn add_instrument(&mut self, terms: &InstrumentTerms) -> Option<()> {
         let orders = &mut self.orders;
         let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-        self.instruments.define(terms, self.rules, &self.accounts, open).map(|_| ())
+        self.instruments.define(terms, self.rules, &self.ledger.accounts, open).map(|_| ())
     }
 
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {
@@ -144,7 +145,7 @@ impl Exchange {
     pub(crate) fn set_lead(&mut self, command: &SetLead, context: &mut CommandContext<'_>) {
         let SetLead { instrument: id, mut lead, act } = *command;
         lead.reserved = [0; 3];
-        let known = self.accounts.is_known_or_none(lead.participant);
+        let known = self.ledger.accounts.is_known_or_none(lead.participant);
         let done = match self.instruments.get_mut(id) {
             None => Err(RejectReason::UnknownInstrument),
             Some(_) if !known => Err(RejectReason::UnknownParticipant),
@@ -162,11 +163,11 @@ impl Exchange {
     pub(crate) fn define_currency(&mut self, command: &DefineCurrency, context: &mut CommandContext<'_>) {
         let DefineCurrency { currency, decimals, code, .. } = *command;
         // The casts to `u16` cannot truncate, because the currency limit is far below `u16::MAX`.
-        let is_taken = |number| self.accounts.currency(CurrencyId(number as u16)).is_some();
+        let is_taken = |number| self.ledger.accounts.currency(CurrencyId(number as u16)).is_some();
         let currency = CurrencyId(self.number_for(currency.0.into(), is_taken, context) as u16);
         let most =
             if self.rules.allows_fine_currencies() { MAX_CURRENCY_DECIMALS } else { MAX_FINER_DECIMALS };
-        let done = self.accounts.define_currency(currency, decimals, most, code);
+        let done = self.ledger.accounts.define_currency(currency, decimals, most, code);
         let done = done.map(|()| CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         announce_result(CommandKind::DefineCurrency, done, context);
     }
@@ -178,7 +179,7 @@ impl Exchange {
     ) {
         let DefineParticipant { participant, name, .. } = *command;
         let done = if ParticipantName::new(name.as_bytes()) == Ok(name) {
-            self.accounts.define_participant(participant)
+            self.ledger.accounts.define_participant(participant)
         } else {
             Err(RejectReason::OutOfRange)
         };
@@ -188,7 +189,7 @@ impl Exchange {
 
     pub(crate) fn define_account(&mut self, command: &DefineAccount, context: &mut CommandContext<'_>) {
         let DefineAccount { account, participant } = *command;
-        let done = self.accounts.define_account(account, participant);
+        let done = self.ledger.accounts.define_account(account, participant);
         announce_result(
             CommandKind::DefineAccount,
             done.map(|()| AccountDefined { account, participant }),
@@ -200,7 +201,7 @@ impl Exchange {
         let AssignSession { session, participant } = *command;
         let done = if self.sessions.get(session).is_none() {
             Err(RejectReason::OutOfRange)
-        } else if !self.accounts.is_known_or_none(participant) {
+        } else if !self.ledger.accounts.is_known_or_none(participant) {
             Err(RejectReason::UnknownParticipant)
         } else {
             let now = MovedSession { by: context.seq, at: context.timestamp };
@@ -263,14 +264,14 @@ impl Exchange {
     pub(crate) fn move_shares(&mut self, command: &MoveShares, context: &mut CommandContext<'_>) {
         let MoveShares { account, instrument, direction, qty, act, .. } = *command;
         let funded = self.instruments.get(instrument).is_some_and(|found| found.market.is_funded());
-        let account = self.named_account(account, context);
+        let account = self.ledger.named_account(account, context.attachments);
         let id =
             context.attachments.value::<MovementId>().filter(|_| self.rules.identifies_share_movements());
         let fields = MoveShares { account, reserved: [0; 7], act: OperatorAction::default(), ..*command };
         let fields = XxHash3_64::oneshot_with_seed(CommandKind::MoveShares as u64, fields.as_bytes());
-        let done = if let Err(reason) = self.check_movement_id(id, fields) {
+        let done = if let Err(reason) = self.ledger.check_movement_id(id, fields) {
             Err(reason)
-        } else if self.trading_owner(account).is_none() {
+        } else if self.ledger.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
@@ -280,8 +281,10 @@ impl Exchange {
             Err(RejectReason::OutOfRange)
         } else {
             match direction {
-                Transfer::Deposit => self.accounts.deposit_shares(account, instrument, qty),
-                Transfer::Withdrawal => self.accounts.withdraw_shares(account, instrument, qty, funded),
+                Transfer::Deposit => self.ledger.accounts.deposit_shares(account, instrument, qty),
+                Transfer::Withdrawal => {
+                    self.ledger.accounts.withdraw_shares(account, instrument, qty, funded)
+                }
             }
         };
         let done = done.map(|holding| SharesMoved {
@@ -298,25 +301,25 @@ impl Exchange {
             withheld: if funded { holding.open_sells } else { Qty(0) },
             act,
         });
-        self.ledger.settings.movements.extend(id.filter(|_| done.is_ok()).map(|id| (id.id, fields)));
+        self.ledger.record_movement(id.filter(|_| done.is_ok()), fields);
         announce_result(CommandKind::MoveShares, done, context);
     }
 
     pub(crate) fn set_limits(&mut self, command: &SetLimits, context: &mut CommandContext<'_>) {
         let SetLimits { account, instrument, mut limits, act } = *command;
         limits.reserved = [0; 4];
-        let account = self.named_account(account, context);
-        let done = if self.trading_owner(account).is_none() {
+        let account = self.ledger.named_account(account, context.attachments);
+        let done = if self.ledger.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
         } else if { limits.order_value } < Money(0) {
             Err(RejectReason::OutOfRange)
         } else {
-            self.accounts.set_limits(account, instrument, limits)
+            self.ledger.accounts.set_limits(account, instrument, limits)
         };
         if done.is_ok() {
-            self.record_rights(account, limits != RiskLimits::default());
+            self.ledger.record_rights(account, limits != RiskLimits::default());
         }
         let done = done.map(|()| LimitsChanged { account, instrument, limits, act });
         announce_result(CommandKind::SetLimits, done, context);
@@ -324,16 +327,16 @@ impl Exchange {
 
     pub(crate) fn set_permission(&mut self, command: &SetPermission, context: &mut CommandContext<'_>) {
         let SetPermission { account, instrument, permission, act, .. } = *command;
-        let account = self.named_account(account, context);
-        let done = if self.trading_owner(account).is_none() {
+        let account = self.ledger.named_account(account, context.attachments);
+        let done = if self.ledger.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
         } else {
-            self.accounts.set_permission(account, instrument, permission)
+            self.ledger.accounts.set_permission(account, instrument, permission)
         };
         if done.is_ok() {
-            self.record_rights(account, permission != Permission::Trade);
+            self.ledger.record_rights(account, permission != Permission::Trade);
         }
         let done =
             done.map(|()| PermissionChanged { account, instrument, permission, reserved: [0; 7], act });
@@ -371,12 +374,13 @@ impl Exchange {
             }
             MassScope::Account => {
                 let account = AccountId(subject);
-                let found = self.accounts.owner(account).ok_or(RejectReason::UnknownAccount);
+                let found = self.ledger.accounts.owner(account).ok_or(RejectReason::UnknownAccount);
                 found.map(|_| DropCopySource::Account(account))
             }
             MassScope::Participant => {
                 let participant = ParticipantId(subject);
-                let found = self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
+                let found =
+                    self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
                 found.map(|_| DropCopySource::Participant(participant))
             }
             MassScope::Instrument | MassScope::Everything => Err(RejectReason::OutOfRange),

@@ -43,7 +43,7 @@ impl Exchange {
             }
             Command::EpochStart(start) => {
                 self.epoch = input.at.epoch;
-                self.begin_history(input.at.chain);
+                self.ledger.begin_history(input.at.chain);
                 let (sequencer, adopted) = (start.sequencer, start.adopted);
                 events.announce(&EpochStarted { sequencer, adopted, reserved: [0; 5] });
             }

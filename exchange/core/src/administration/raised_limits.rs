@@ -58,8 +58,8 @@ impl Exchange {
 
     /// Whether nothing is defined and no session was used.
     fn is_unused(&self) -> bool {
-        self.accounts.currencies().next().is_none()
-            && self.accounts.participants.used() == 0
+        self.ledger.accounts.currencies().next().is_none()
+            && self.ledger.accounts.participants_used() == 0
             && self.instruments.used() == 0
             && self.sessions.are_unused()
     }
@@ -68,18 +68,16 @@ impl Exchange {
     /// other early state.
     fn begin_again_with(&mut self, limits: Limits) {
         let Ok(mut exchange) = Self::new(limits) else { return };
-        (exchange.epoch, exchange.rules, exchange.day_began) = (self.epoch, self.rules, self.day_began);
+        (exchange.epoch, exchange.day_began) = (self.epoch, self.day_began);
+        exchange.set_rules(self.rules);
         exchange.max_order_age = self.max_order_age;
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
         exchange.cl_ord_ids.evicted = self.cl_ord_ids.evicted;
-        exchange.seed_ledger(self.ledger.seed);
+
         // Only engines whose configured limit is above the one in the log recreate their exchange. Any state
         // not carried over here would make them diverge from the other engines.
-        if self.rules.lower_limits_keep_history() {
-            exchange.ledger.settings = std::mem::take(&mut self.ledger.settings);
-        }
-        (exchange.proposals, exchange.customers) =
-            (std::mem::take(&mut self.proposals), std::mem::take(&mut self.customers));
+        exchange.ledger.inherit(&mut self.ledger);
+        exchange.proposals = std::mem::take(&mut self.proposals);
         *self = exchange;
     }
 
@@ -88,8 +86,7 @@ impl Exchange {
         self.instruments.raise(limits.instruments);
         self.sessions.raise(limits.sessions);
         self.disconnects.raise(limits.sessions);
-        self.accounts.raise(&limits);
-        self.ledger.raise(&limits);
+        self.ledger.raise(&limits.of_ledger());
         self.orders.raise_capacity(limits.resting_orders);
         self.session_orders.raise(&limits);
         self.cl_ord_ids.raise(limits.names, eviction::reserve(limits.most_open_orders()));
@@ -101,7 +98,7 @@ impl Exchange {
     #[cold]
     pub(crate) fn move_index_entries(&mut self) {
         let cl_ord_ids = self.cl_ord_ids.move_index_entries();
-        let holdings = self.accounts.move_index_entries();
+        let holdings = self.ledger.accounts.move_index_entries();
         let orders = self.session_orders.move_index_entries(&self.orders);
         self.has_moving_entries = cl_ord_ids || holdings || orders;
     }
@@ -115,12 +112,15 @@ impl Exchange {
                 EngineLimit::Sessions => self.sessions.used(),
                 EngineLimit::RestingOrders => self.orders.len(),
                 EngineLimit::Names => self.used_names(),
-                EngineLimit::Accounts => self.accounts.accounts.used(),
-                EngineLimit::Holdings => self.accounts.holdings_len(),
-                EngineLimit::Participants => self.accounts.participants.used(),
-                EngineLimit::Currencies => {
-                    self.accounts.currencies().last().map_or(0, |(currency, _)| usize::from(currency.0) + 1)
-                }
+                EngineLimit::Accounts => self.ledger.accounts.accounts_used(),
+                EngineLimit::Holdings => self.ledger.accounts.holdings_len(),
+                EngineLimit::Participants => self.ledger.accounts.participants_used(),
+                EngineLimit::Currencies => self
+                    .ledger
+                    .accounts
+                    .currencies()
+                    .last()
+                    .map_or(0, |(currency, _)| usize::from(currency.0) + 1),
                 EngineLimit::Trades => self.trades.len(),
             };
             LimitUsage { limit, used: u32::try_from(used).unwrap_or(u32::MAX), value: self.limits.get(limit) }
@@ -133,8 +133,8 @@ impl Exchange {
     pub fn table_usage(&self) -> [(&'static str, u32, u32); 3] {
         let all_keys = SessionId::LAST_KEY.0 - SessionId::FIRST_KEY.0 + 1;
         [
-            ("ledger_accounts", self.accounts.opened.places().total(), crate::ledger::places(&self.limits)),
-            ("holds", self.ledger.holds.shares().total(), self.limits.names),
+            ("ledger_accounts", self.ledger.used_account_slots(), self.limits.of_ledger().account_slots()),
+            ("holds", self.ledger.open_holds(), self.limits.names),
             ("keys", self.sessions.keys.len(), all_keys),
         ]
     }
@@ -147,6 +147,6 @@ impl Exchange {
         if !self.rules.forgets_old_ids() {
             return self.cl_ord_ids.len();
         }
-        (2 * self.orders.len()).max(self.names_of_ledger() as usize)
+        (2 * self.orders.len()).max(self.ledger.names_needed() as usize)
     }
 }

@@ -91,7 +91,7 @@ impl Exchange {
     /// orders.
     pub(crate) fn set_trading(&mut self, command: &SetTrading, context: &mut CommandContext<'_>) {
         let SetTrading { participant, trading, act, .. } = *command;
-        match self.accounts.participant_mut(participant) {
+        match self.ledger.accounts.participant_mut(participant) {
             Ok(found) => found.trading = trading,
             Err(reason) => return reject_command(CommandKind::SetTrading, reason, context),
         }
@@ -103,7 +103,7 @@ impl Exchange {
 
     pub(crate) fn set_verification(&mut self, command: &SetVerification, context: &mut CommandContext<'_>) {
         let SetVerification { participant, verification, act, .. } = *command;
-        match self.accounts.participant_mut(participant) {
+        match self.ledger.accounts.participant_mut(participant) {
             Ok(found) => found.verification = verification,
             Err(reason) => return reject_command(CommandKind::SetVerification, reason, context),
         }
@@ -139,7 +139,7 @@ impl Exchange {
         account: AccountId,
         act: impl FnOnce(&mut Self, OrderScope<'_>) -> T,
     ) -> T {
-        let Some(participant) = self.accounts.terms(account).map(|terms| terms.participant) else {
+        let Some(participant) = self.ledger.owner(account) else {
             return act(self, OrderScope::SessionsOrUnchecked(&[]));
         };
         self.with_owners(participant, |exchange, owners| {
@@ -204,7 +204,7 @@ impl Exchange {
         attached: Attachments<'_>,
         context: &mut CommandContext<'_>,
     ) {
-        self.accounts.end_day();
+        self.ledger.accounts.end_day();
         self.remove_settled_contracts(context);
         if self.rules.frees_holdings() {
             self.free_unused_holdings();

@@ -2,25 +2,23 @@
 //! rules version 10.
 //!
 //! To the matcher, a contract is an instrument with risk checks only, so it never takes the fast path. [`orders`] adds its
-//! checks and [`positions`] its money. [`settlement`] pays the positions at the end.
+//! checks and the ledger its money. [`settlement`] pays the positions at the end.
 
 pub(crate) mod audit;
 pub(crate) mod orders;
-pub(crate) mod positions;
 pub(crate) mod settlement;
 
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::SLICE_TIMEOUT;
-use positions::ListedContract;
 use std::collections::BTreeSet;
 use wire::command::{OperatorAction, Phase};
 use wire::contracts::{self, Contract, ContractChanged, ContractState};
 use wire::event::{CancelReason, InstrumentDefined, RejectReason};
 use wire::extra::{EndContract, ListContract};
 use wire::market::MarketTerms;
-use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, Money, Nanos, Price, ReportSeq, Seq, SessionId};
+use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, Nanos, Price, ReportSeq, Seq, SessionId};
 
 /// The timers of contracts: their expiries, and the timeout of the next slice of a settlement. Snapshots store only
 /// `last_slice`, because the other fields are rebuilt from the contracts.
@@ -83,7 +81,7 @@ impl Exchange {
     ) -> Result<(), RejectReason> {
         let description = contracts::description(context.attachments);
         command.check(description, context.timestamp).map_err(|_| RejectReason::OutOfRange)?;
-        self.accounts.currency(command.currency).ok_or(RejectReason::UnknownCurrency)?;
+        self.ledger.accounts.currency(command.currency).ok_or(RejectReason::UnknownCurrency)?;
         if self.instruments.is_symbol_taken(command.symbol, context.timestamp) {
             return Err(RejectReason::AlreadyDefined);
         }
@@ -97,8 +95,7 @@ impl Exchange {
 
         let state = ContractState::Trading;
         let contract = Contract { cap: command.cap, expiry: command.expiry, final_price: Price(0), state };
-        let listed = ListedContract { contract, pool: Money(0), description: description.into() };
-        self.accounts.contracts.listed.insert(id, listed);
+        self.ledger.accounts.list_contract(id, contract, description);
         let mut attached = AttachmentBuffer::default();
         self.instruments.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
         self.describe_contract(id, &mut attached);
@@ -110,7 +107,7 @@ impl Exchange {
 
     /// Adds what the definition of a contract carries. Does nothing for other instruments.
     pub(crate) fn describe_contract(&self, id: InstrumentId, to: &mut AttachmentBuffer) {
-        if let Some(listed) = self.accounts.contracts.listed.get(&id) {
+        if let Some(listed) = self.ledger.accounts.contracts().listed(id) {
             to.add(&listed.contract);
             to.add_bytes(AttachmentKind::Description, listed.description.as_bytes());
         }
@@ -124,15 +121,11 @@ impl Exchange {
         act: OperatorAction,
         context: &mut CommandContext<'_>,
     ) {
-        let listed = self.accounts.contracts.existing(id);
-        self.contract_timers.remove(id, std::mem::replace(&mut listed.contract, contract));
+        let (former, pool) = self.ledger.accounts.change_contract(id, contract);
+        self.contract_timers.remove(id, former);
         self.contract_timers.add(id, contract);
         let (to, metadata) = context.events.add(SessionId(0), ReportSeq(0));
-        contracts::write_event(
-            to,
-            metadata,
-            &ContractChanged { instrument: id, contract, pool: listed.pool, act },
-        );
+        contracts::write_event(to, metadata, &ContractChanged { instrument: id, contract, pool, act });
     }
 
     pub(crate) fn end_contract(
@@ -140,7 +133,7 @@ impl Exchange {
         &EndContract { instrument: id, at, act }: &EndContract,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
-        let contract = self.accounts.contracts.get(id).ok_or(RejectReason::UnknownInstrument)?;
+        let contract = self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
         let now = context.timestamp;
         match (contract.state == ContractState::Trading, at > now) {
             (true, true) => self.change_contract(id, Contract { expiry: at, ..contract }, act, context),
@@ -159,7 +152,12 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.announce_phase(id, Phase::Closed, act, context);
-        let contract = self.accounts.contracts.existing(id).contract;
+        let contract = self
+            .ledger
+            .accounts
+            .contracts()
+            .get(id)
+            .expect("a contract is removed only after it has settled");
         self.change_contract(id, Contract { expiry, state: ContractState::Ended, ..contract }, act, context);
         self.cancel_without_result(OrderScope::Instrument(id), CancelReason::Expired, context, |_| true);
     }
@@ -186,18 +184,14 @@ impl Exchange {
     /// Evicts the settled contracts at the end of a day. The caller then frees their holdings.
     pub(crate) fn remove_settled_contracts(&mut self, context: &mut CommandContext<'_>) {
         self.instruments.contracts.release_symbols(context.timestamp);
-        let listed = self.accounts.contracts.listed.iter().map(|(id, listed)| (*id, listed.contract));
+        let listed = self.ledger.accounts.contracts().iter().map(|(id, listed)| (id, listed.contract));
         let settled: Vec<_> =
             listed.filter(|(_, contract)| contract.state == ContractState::Settled).collect();
         for &(id, contract) in &settled {
             let removed = Contract { state: ContractState::Removed, ..contract };
             self.change_contract(id, removed, own_action("end of the day"), context);
-            self.accounts.contracts.listed.remove(&id);
-            self.customers.limits.remove(&id);
             self.instruments.remove_contract(id, context.timestamp);
         }
-        if !settled.is_empty() {
-            self.accounts.clear_rights(|id| settled.binary_search_by_key(&id, |(id, _)| *id).is_ok());
-        }
+        self.ledger.remove_contracts(&settled.iter().map(|(id, _)| *id).collect::<Vec<_>>());
     }
 }

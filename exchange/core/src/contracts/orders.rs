@@ -1,12 +1,8 @@
 //! What orders in contracts add to the usual checks and to matching.
 
-use crate::accounts::HoldingId;
-use crate::accounts::settlement::{Exposure, notional_value};
-use crate::contracts::positions::{PositionKey, REDUCE_ONLY, signed};
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
-use crate::ledger::FIRST_ACCOUNT;
-use crate::orders::checks::{self, RiskRequest};
+use crate::orders::checks;
 use crate::orders::echoes::EchoId;
 use crate::orders::market_orders::Taker;
 use crate::orders::matching::Match;
@@ -14,6 +10,9 @@ use crate::orders::new_order::Admission;
 use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{LadderKind, Order};
 use book::Slot;
+use ledger::{
+    Exposure, FIRST_ACCOUNT, HoldingId, PositionKey, REDUCE_ONLY, RiskRequest, notional_value, signed,
+};
 use std::collections::BTreeMap;
 use wire::command::{OrderType, Terms, TimeInForce};
 use wire::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
@@ -52,7 +51,7 @@ impl Exchange {
     pub(crate) fn check_contract_terms(&self, terms: &Terms) -> Result<Contract, RejectReason> {
         use TimeInForce::{Day, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
         let contract =
-            self.accounts.contracts.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
+            self.ledger.accounts.contracts().get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
         let is_supported = matches!(terms.order_type, OrderType::Limit | OrderType::Market)
             && matches!(terms.time_in_force, Day | GoodTillCancel | GoodTillDate | ImmediateOrCancel)
             && (terms.display, terms.min_qty) == (Qty(0), Qty(0));
@@ -86,7 +85,12 @@ impl Exchange {
             self.check_share(session, participant)?;
         }
         let found = self.check_capacity(&market, number, participant, rests)?;
-        let account = self.accounts.account(number).copied().or_else(|| self.opened_trader(number, &market));
+        let account = self
+            .ledger
+            .accounts
+            .account(number)
+            .copied()
+            .or_else(|| self.ledger.opened_trader(number, &market));
         self.check_account(market.checks, account.as_ref(), participant)?;
         let account = account.ok_or(RejectReason::UnknownAccount)?;
 
@@ -113,7 +117,7 @@ impl Exchange {
             0,
         )?;
         if number >= FIRST_ACCOUNT {
-            self.check_balance_places(number, &market)?;
+            self.ledger.check_balance_places(number, &market)?;
         }
         if self.would_match(terms, limit, &market) {
             return Err(RejectReason::WouldTake);
@@ -141,17 +145,17 @@ impl Exchange {
         request: &RiskRequest,
         held: i128,
     ) -> Result<(), RejectReason> {
-        let holding = self.accounts.checked_holding(
+        let holding = self.ledger.accounts.checked_holding(
             market,
             account,
             Some(order.holding).filter(|id| *id != HoldingId::NONE),
         );
         let largest = wire::command::RiskLimits { position: MAX_POSITION, ..Default::default() };
         checks::check_risk_limits(&largest, &holding, request)?;
-        let contracts = &self.accounts.contracts;
+        let contracts = self.ledger.accounts.contracts();
         if order.limit != REDUCE_ONLY {
             let more = contracts.reservation(market, order, request.open) - held;
-            return self.accounts.check_money(market.currency, account, more);
+            return self.ledger.accounts.check_money(market.currency, account, more);
         }
         let more = signed(order.side, request.open) - signed(order.side, request.before.unwrap_or_default());
         let opposes = signed(order.side, Qty(1)) == -holding.position.signum();
@@ -173,7 +177,7 @@ impl Exchange {
         market: &MatchingTerms,
     ) -> (Money, EchoId) {
         let (account, left) = (order.view.account, order.leaves());
-        self.accounts.change_contract_order(
+        self.ledger.accounts.change_contract_order(
             market,
             account,
             order.exposure(),
@@ -181,7 +185,7 @@ impl Exchange {
             left,
         );
         let fill = (order.side(), matched.price, matched.qty);
-        let (fee, change) = self.accounts.fill_position(market, (account, order.session), fill, rate);
+        let (fee, change) = self.ledger.accounts.fill_position(market, (account, order.session), fill, rate);
         (fee, self.echoes.with_value(order.echo, &change))
     }
 
@@ -190,7 +194,7 @@ impl Exchange {
     /// the total and the position equally, so neither order is ever cancelled here.
     #[inline(never)]
     pub(crate) fn trim_reduce_only(&mut self, key: PositionKey, context: &mut CommandContext<'_>) {
-        while !self.accounts.contracts.covers_reducing(key, 0)
+        while !self.ledger.accounts.contracts().covers_reducing(key, 0)
             && let Some((_, &slot)) =
                 self.reduce_only.range((key, OrderId(0))..=(key, OrderId(u64::MAX))).next_back()
         {

@@ -4,10 +4,10 @@
 
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
-use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::mass_cancel::OrderScope;
+use ledger::FIRST_ACCOUNT;
 use wire::attachment::EndOfSlice;
-use wire::contracts::{Contract, ContractState, PositionSettled};
+use wire::contracts::{Contract, ContractState};
 use wire::event::RejectReason;
 use wire::extra::SettleContract;
 use wire::{AccountId, AttachmentBuffer, InstrumentId, Price, Seq, SessionId};
@@ -18,7 +18,7 @@ impl Exchange {
         &SettleContract { instrument: id, price, act }: &SettleContract,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
-        let contract = self.accounts.contracts.get(id).ok_or(RejectReason::UnknownInstrument)?;
+        let contract = self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
         match contract.state {
             ContractState::Trading => return Err(RejectReason::MarketNotClosed),
             _ if !(Price(0)..=contract.cap).contains(&price) => return Err(RejectReason::OutOfRange),
@@ -50,14 +50,13 @@ impl Exchange {
     pub(super) fn settle_slice(&mut self, context: &mut CommandContext<'_>) {
         let (mut left, act) = (self.slice_len(), own_action("settlement"));
         while let Some(&id) = self.contract_timers.settling.first() {
-            let contract = self.accounts.contracts.existing(id).contract;
-            let next = self
+            let contract = self
+                .ledger
                 .accounts
-                .contracts
-                .positions
-                .range((id, AccountId(0))..=(id, AccountId(u32::MAX)))
-                .next();
-            match next.map(|((_, account), _)| *account) {
+                .contracts()
+                .get(id)
+                .expect("a contract is removed only after it has settled");
+            match self.ledger.accounts.contracts().first_holder(id) {
                 None => self.change_contract(
                     id,
                     Contract { state: ContractState::Settled, ..contract },
@@ -86,32 +85,12 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         let market = self.instruments.existing(id).market;
-        let accounts = &mut self.accounts;
-        let (position, session) =
-            accounts.contracts.positions.remove(&(id, account)).expect("the caller has found it");
-        let (paid, realized) =
-            (position.equity(price, market.scale), position.unrealized(price, market.scale));
-        let pool = &mut accounts.contracts.existing(id).pool;
-        pool.0 -= paid.0;
-        let body = PositionSettled {
-            account,
-            instrument: id,
-            size: position.size,
-            price,
-            paid,
-            realized,
-            pool: *pool,
-        };
-        accounts.cash_mut(account, market.currency).available.0 += paid.0;
-        let holding = accounts.find_holding(account, id).expect("a position keeps its holding");
-        accounts.rows[holding.number() as usize].holding.position = 0;
-        accounts.maybe_unused.push(holding);
-
-        let owner = self.trading_owner(account).unwrap_or_default();
+        let (body, session) = self.ledger.accounts.settle_position(&market, account, price);
+        let owner = self.ledger.trading_owner(account).unwrap_or_default();
         // The session may have been given to another participant since it traded.
         let session = if self.sessions.participant(session) == owner { session } else { SessionId(0) };
         let balances =
-            (account >= FIRST_ACCOUNT).then(|| AttachmentBuffer::of(&self.balances(account, &market)));
+            (account >= FIRST_ACCOUNT).then(|| AttachmentBuffer::of(&self.ledger.balances(account, &market)));
         self.sessions.report_settlement(
             context.events,
             session,

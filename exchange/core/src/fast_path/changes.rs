@@ -2,15 +2,14 @@
 //! [`crate::orders::cancel_replace`], which defines the rules. Each function checks everything before its
 //! first change, so that it can still fall back to the general path.
 
-use super::{Reservation, funds, is_plain, require, stays};
-use crate::accounts::settlement::small_value;
+use super::{is_plain, stays};
 use crate::exchange::Exchange;
-use crate::orders::checks::RiskRequest;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::echoes::EchoId;
 use crate::sequenced::Sequenced;
 use app::EventSink;
 use book::Slot;
+use ledger::{Market, RiskRequest, require, small_funds, small_value};
 use wire::command::{CancelOrder, ReplaceOrder, Side};
 use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
 use wire::extension::IdCheck;
@@ -54,15 +53,10 @@ impl Exchange {
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
         require!(market.is_funded() && market.phase == wire::command::Phase::Continuous);
-        let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
-        let withheld = self.accounts.withheld(market, order.account, side, funds, leaves)?;
+        let funds = small_funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
+        let withheld = self.ledger.accounts.withheld(market, order.account, side, funds, leaves)?;
 
-        let released = Reservation { amount: withheld.amount.wrapping_neg(), ..withheld };
-        let (holding, less) = (order.holding, leaves.0.cast_signed().wrapping_neg());
-        let left = self.accounts.change_open(holding, side, less, -1, released);
-        if u64::from(left.open_orders) | left.day_volume == 0 {
-            self.accounts.maybe_unused.push(holding);
-        }
+        self.ledger.accounts.close_fast(order.holding, side, leaves, withheld);
         let report = self.sessions.answer(session, command.client_seq);
         events.emit_with(
             session,
@@ -100,7 +94,7 @@ impl Exchange {
         self.finish_changes(input.at.seq);
         let ReplaceOrder { session, ref terms, .. } = *command;
         let (side, price, qty) = (terms.side, terms.price, terms.qty);
-        require!(self.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
+        require!(self.ledger.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot =
             self.named_order(input.at.seq, session, &command.orig_cl_ord_id, terms.instrument, side)?;
@@ -123,10 +117,16 @@ impl Exchange {
         let (account, before, leaves) =
             (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
         let withheld = |price, qty| {
-            self.accounts.withheld(market, account, side, funds(market, order.fees, price, qty)?, qty)
+            self.ledger.accounts.withheld(
+                market,
+                account,
+                side,
+                small_funds(market, order.fees, price, qty)?,
+                qty,
+            )
         };
         let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
-        let more = Reservation { amount: needed.amount - held.amount, ..needed };
+        let more = needed.beyond(held);
         let request = RiskRequest {
             side,
             qty,
@@ -134,10 +134,10 @@ impl Exchange {
             open: leaves,
             before: Some(before),
         };
-        self.accounts.allows(market, account, order.holding, request, more)?;
+        self.ledger.accounts.allows(market, account, order.holding, request, more)?;
         let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
 
-        self.accounts.change_open(
+        self.ledger.accounts.change_open(
             order.holding,
             side,
             leaves.0.wrapping_sub(before.0).cast_signed(),

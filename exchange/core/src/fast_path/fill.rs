@@ -1,10 +1,7 @@
 //! Executes and settles one match on the fast path, with the same result as [`crate::orders::matching`] and
-//! [`crate::accounts::settlement`]. Amounts are computed in 64 bits before anything changes, so an overflow
+//! [`Accounts::settle_fill`]. Amounts are computed in 64 bits before anything changes, so an overflow
 //! simply falls back to the general path.
 
-use super::{funds, require};
-use crate::accounts::Accounts;
-use crate::accounts::settlement::{small_fee, small_value};
 use crate::exchange::Exchange;
 use crate::instruments::MatchingTerms;
 use crate::orders::Order;
@@ -13,6 +10,8 @@ use crate::orders::trades::{Trade, TradeParty};
 use crate::sessions::Sessions;
 use app::EventSink;
 use book::Slot;
+use ledger::{Accounts, BalanceId, FastFill, Ledger, Market, require, small_fee, small_funds, small_value};
+use wire::command::Side;
 use wire::event::{Filled, Liquidity, OrderStatus};
 use wire::extension::LastReport;
 use wire::{Money, OrderId, Outbound, Price, Qty, TradeId};
@@ -35,8 +34,7 @@ struct Own {
     liquidity: Liquidity,
     rate: i32,
     fee: i64,
-    /// The index of this side's balance in the cash table.
-    balance: usize,
+    balance: BalanceId,
 }
 
 impl Exchange {
@@ -71,13 +69,13 @@ impl Exchange {
         require!(self.may_fill_fast(maker));
         let value = small_value(market, price, qty)?;
         let own = |order: &Order, contra: &Order, liquidity, rate| {
-            let balance = self.accounts.cash.position(order.view.account, market.currency)?;
+            let balance = self.ledger.accounts.find_balance(order.view.account, market.currency)?;
             Some(Own { contra: contra.id(), liquidity, rate, fee: small_fee(value, rate)?, balance })
         };
         let made = own(maker, taker, Liquidity::Maker, maker.fees.maker_against(taker.fees))?;
         let taken = own(taker, maker, Liquidity::Taker, taker.fees.taker)?;
         let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (&*maker, made.fee) };
-        let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
+        let withheld = |qty| small_funds(market, buyer.fees, buyer.funded_at, qty);
         let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
         // The reservation must cover the fill. An incoming market buy reserves nothing, so it falls back to
         // the general path, which checks its balance.
@@ -85,7 +83,7 @@ impl Exchange {
 
         let common = Common { trade: self.trades.next(), price, qty, value, released };
         self.settle_oldest_trade();
-        let Self { accounts, sessions, orders, trades, .. } = self;
+        let Self { ledger: Ledger { accounts, .. }, sessions, orders, trades, .. } = self;
         let made_by = fill::<BUYS, false>(maker, common, made, market, accounts, sessions, events);
         let taken_by = fill::<BUYS, true>(taker, common, taken, market, accounts, sessions, events);
         accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
@@ -137,25 +135,13 @@ fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
     events: &mut EventSink,
 ) -> Outbound {
     order.fill(price, qty);
-    let cash = accounts.cash.at_mut(own.balance);
-    let holding = &mut accounts.rows[order.holding.number() as usize].holding;
-    let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
-    let is_buy = TAKER_BUYS == IS_TAKER;
-    if is_buy {
-        cash.withheld.0 -= i128::from(released);
-        cash.available.0 += i128::from(released.wrapping_sub(value)) - i128::from(own.fee);
-        holding.open_buys.0 -= qty.0;
-        holding.position += shares;
-    } else {
-        cash.available.0 += i128::from(value) - i128::from(own.fee);
-        holding.open_sells.0 -= qty.0;
-        holding.position -= shares;
-    }
-    holding.day_volume += qty.0;
-    holding.open_orders -= u32::from(order.leaves() == Qty(0));
-    if market.has_base() {
-        accounts.deliver_base(market, order.view.account, order.side(), qty);
-    }
+    let side = if TAKER_BUYS == IS_TAKER { Side::Buy } else { Side::Sell };
+    let (account, holding, is_complete) = (order.view.account, order.holding, order.leaves() == Qty(0));
+    let Own { balance, fee, .. } = own;
+    accounts.settle_fast(
+        market,
+        FastFill { side, account, holding, balance, qty, is_complete, value, released, fee },
+    );
     let execution = events.outbound();
     let session = order.session;
     crate::sink::emit_about(events, session, sessions.next_report(session), &order.view, |order| Filled {

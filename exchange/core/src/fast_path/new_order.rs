@@ -2,19 +2,17 @@
 //! rules. A day or good-till-cancel order that does not cross is written straight into the book. Any other
 //! accepted order goes to the regular matching code.
 
-use super::{funds, is_plain, require, stays};
-use crate::accounts::HoldingId;
-use crate::accounts::settlement::small_value;
+use super::{is_plain, stays};
 use crate::exchange::{CommandContext, Exchange};
-use crate::orders::checks::RiskRequest;
 use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState};
 use crate::orders::echoes::EchoId;
-use crate::orders::expiry::Timer;
 use crate::orders::new_order::{Arrival, new_view};
 use crate::orders::open_orders::OrderRecord;
 use crate::orders::{LadderKind, Order, SessionLinks};
 use crate::sequenced::Sequenced;
 use app::EventSink;
+use collections::Timer;
+use ledger::{HoldingId, RiskRequest, require, small_funds, small_value};
 use wire::command::{NewOrder, PostOnly, TimeInForce};
 use wire::event::Accepted;
 use wire::extension::IdCheck;
@@ -33,7 +31,7 @@ impl Exchange {
         let NewOrder { session, ref terms, account, .. } = *command;
         require!(is_plain(terms) && (stays(terms) || terms.time_in_force == TimeInForce::ImmediateOrCancel));
         let participant = self.sessions.owned(session, input.sender())?.participant;
-        require!(self.accounts.may_trade(participant) && !self.sessions.copies.has_any(session));
+        require!(self.ledger.accounts.may_trade(participant) && !self.sessions.copies.has_any(session));
         let (instrument, level) = self.allowed_terms(terms)?;
         let (market, side, price, qty) = (&instrument.market, terms.side, terms.price, terms.qty);
         let only_rests = stays(terms) && !self.orders.reaches(market.book(side.opposite()), level);
@@ -41,10 +39,15 @@ impl Exchange {
         let taken = self.orders.len() + self.session_orders.count_of_participant(participant) as usize;
         require!(taken < self.limits.most_open_orders() as usize && !self.orders.is_full());
 
-        let holding = self.accounts.find_recent_holding(account, market.id)?;
+        let holding = self.ledger.accounts.find_recent_holding(account, market.id)?;
         let fees = self.fees_for(market, participant);
-        let withheld =
-            self.accounts.withheld(market, account, side, funds(market, fees, price, qty)?, qty)?;
+        let withheld = self.ledger.accounts.withheld(
+            market,
+            account,
+            side,
+            small_funds(market, fees, price, qty)?,
+            qty,
+        )?;
         let request = RiskRequest {
             side,
             qty,
@@ -53,13 +56,14 @@ impl Exchange {
             before: None,
         };
         require!(
-            self.accounts.allows(market, account, holding, request, withheld)?.participant == participant
+            self.ledger.accounts.allows(market, account, holding, request, withheld)?.participant
+                == participant
         );
         let ladder = market.book(side);
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
 
-        self.accounts.set_recent(account, terms.instrument, holding);
-        self.accounts.change_open(holding, side, qty.0.cast_signed(), 1, withheld);
+        self.ledger.accounts.set_recent(account, terms.instrument, holding);
+        self.ledger.accounts.change_open(holding, side, qty.0.cast_signed(), 1, withheld);
         let id = OrderId(input.at.seq.0);
         events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
             order: new_view(id, command.terms, command.cl_ord_id, command.account),

@@ -95,8 +95,11 @@ impl Exchange {
     pub(crate) fn set_fee_tier(&mut self, command: &SetFeeTier, context: &mut CommandContext<'_>) {
         let SetFeeTier { participant, tier, act } = *command;
         let is_valid = self.rules.has_changing_markets() && usize::from(tier) < MAX_FEE_TIERS;
-        let found =
-            if is_valid { self.accounts.participant_mut(participant) } else { Err(RejectReason::OutOfRange) };
+        let found = if is_valid {
+            self.ledger.accounts.participant_mut(participant)
+        } else {
+            Err(RejectReason::OutOfRange)
+        };
         match found {
             Ok(found) => {
                 found.fee_tier = tier;
@@ -121,7 +124,7 @@ impl Exchange {
 
     #[inline(never)]
     fn fees_by_tier(&self, id: InstrumentId, participant: ParticipantId) -> Fees {
-        let tier = self.accounts.participant(participant).map_or(0, |found| found.fee_tier);
+        let tier = self.ledger.accounts.participant(participant).map_or(0, |found| found.fee_tier);
         self.instruments.markets[&id].fees(tier)
     }
 

@@ -4,19 +4,19 @@ pub(crate) mod contract_slots;
 pub(crate) mod market_changes;
 pub(crate) mod prices;
 
-use crate::accounts::Accounts;
-use crate::collections::registry::Registry;
 use crate::instruments::contract_slots::ContractSlots;
 use crate::instruments::prices::PriceState;
 use crate::limits::{MAX_FEE, MAX_FINER_DECIMALS, MAX_PRICE_DECIMALS};
 use book::{Direction, LadderId};
+use collections::Registry;
 use hashbrown::HashMap;
+use ledger::Accounts;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use wire::command::{Algorithm, Bands, Checks, InstrumentTerms, Phase, Side};
 use wire::market::{Fees, MarketTerms};
 use wire::terms::{MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS};
-use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Rules, Symbol};
+use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Rules, Symbol};
 
 /// The sort direction of each of an instrument's five ladders (collections of price levels): bids, offers,
 /// buy stops, sell stops, and orders for the closing auction.
@@ -141,42 +141,37 @@ impl MatchingTerms {
     pub(crate) fn key(&self, price: Price) -> i64 {
         self.tick.count(price)
     }
+}
 
-    /// Whether the instrument trades a base currency instead of shares. Such an instrument always checks
-    /// funds.
+impl ledger::Market for MatchingTerms {
     #[inline(always)]
-    pub(crate) fn has_base(&self) -> bool {
-        self.base != CurrencyId(0)
+    fn id(&self) -> InstrumentId {
+        self.id
     }
 
-    /// Converts an order quantity to the base asset's smallest unit.
-    #[inline]
-    pub(crate) fn base_amount(&self, qty: Qty) -> i128 {
-        const POWERS: [u64; 20] = {
-            let (mut powers, mut digits) = ([1; 20], 1);
-            while digits < powers.len() {
-                powers[digits] = powers[digits - 1] * 10;
-                digits += 1;
-            }
-            powers
-        };
-        let amount = u128::from(qty.0) * u128::from(POWERS[usize::from(self.base_digits)]);
-        i128::try_from(amount).expect("quantities have at most 40 bits")
+    #[inline(always)]
+    fn currency(&self) -> CurrencyId {
+        self.currency
     }
 
-    /// The currencies in which a funded instrument settles: the quote currency and any base asset.
-    pub(crate) fn currencies(&self) -> impl Iterator<Item = CurrencyId> + use<> {
-        [self.currency, self.base].into_iter().filter(|currency| *currency != CurrencyId(0))
+    #[inline(always)]
+    fn scale(&self) -> u64 {
+        self.scale
     }
 
-    /// Whether the instrument checks funds: orders must be prefunded, and the exchange settles their fills.
-    pub(crate) fn is_funded(&self) -> bool {
+    #[inline(always)]
+    fn base(&self) -> CurrencyId {
+        self.base
+    }
+
+    #[inline(always)]
+    fn base_digits(&self) -> u8 {
+        self.base_digits
+    }
+
+    #[inline(always)]
+    fn is_funded(&self) -> bool {
         self.checks == Checks::Funds
-    }
-
-    /// Whether the instrument's fills move money: it checks funds, or is a contract.
-    pub(crate) fn moves_money(&self) -> bool {
-        self.is_funded() || self.id.is_contract()
     }
 }
 

@@ -5,22 +5,20 @@
 //! intact. A replace keeps time priority only if it lowers the quantity at the same price and display
 //! quantity (for a waiting stop, at the same stop price). Otherwise the order is re-entered and may match.
 
-use crate::accounts::Accounts;
-use crate::accounts::settlement::{Exposure, notional_value, required_funds};
 use crate::contracts;
 use crate::exchange::{CommandContext, Exchange};
-use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::age;
-use crate::orders::checks::{self, RiskRequest};
+use crate::orders::checks;
 use crate::orders::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, ClosedOrder};
 use crate::orders::echoes::{EchoId, StringSource};
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
-use crate::orders::expiry::{Expiry, Timer};
 use crate::orders::market_orders::{Taker, Valuation};
 use crate::orders::new_order::Arrival;
 use crate::orders::stop_conditions::{StopCondition, keep_unnamed};
 use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
+use collections::{Expiry, Timer};
+use ledger::{Accounts, Exposure, FIRST_ACCOUNT, Market, RiskRequest, notional_value, required_funds};
 use wire::attachment::{NamedOrder, TooOld};
 use wire::command::{CancelOrder, Phase, ReplaceOrder, Side, Terms, TimeInForce};
 use wire::contracts::ReduceOnly;
@@ -188,7 +186,7 @@ impl Exchange {
         let (addressee, subject) = (Addressee { session, echo }, self.orders.order(slot).subject());
         if change.leaves == Qty(0) {
             let mut order = self.remove_order(slot);
-            self.accounts.close_order(&market, order.exposure(), order.leaves());
+            self.ledger.accounts.close_order(&market, order.exposure(), order.leaves());
             order.set_cl_ord_id(id, request);
             order.apply_replacement(&change);
             order.view.status = OrderStatus::Filled;
@@ -224,8 +222,8 @@ impl Exchange {
                 self.unindex_condition(slot);
                 self.index_condition(slot);
             }
-            self.accounts.change_open_qty(&market, was, before, Qty(0));
-            self.accounts.change_open_qty(&market, is, Qty(0), change.leaves);
+            self.ledger.accounts.change_open_qty(&market, was, before, Qty(0));
+            self.ledger.accounts.change_open_qty(&market, is, Qty(0), change.leaves);
             self.report_change(
                 context,
                 addressee,
@@ -234,10 +232,10 @@ impl Exchange {
             );
         } else {
             let mut order = self.remove_order(slot);
-            self.accounts.change_open_qty(&market, order.exposure(), order.leaves(), Qty(0));
+            self.ledger.accounts.change_open_qty(&market, order.exposure(), order.leaves(), Qty(0));
             order.set_cl_ord_id(id, request);
             order.apply_replacement(&change);
-            self.accounts.change_open_qty(&market, order.exposure(), Qty(0), order.leaves());
+            self.ledger.accounts.change_open_qty(&market, order.exposure(), Qty(0), order.leaves());
             self.report_change(
                 context,
                 addressee,
@@ -524,7 +522,7 @@ impl Exchange {
         if !self.rules.forgets_old_ids() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
         }
-        self.check_participant(self.sessions.participant(order.session))?;
+        self.ledger.check_participant(self.sessions.participant(order.session))?;
         let leaves = Qty(qty.0 - cum.0);
         let standing = |terms: &Terms| match order.ladder {
             LadderKind::Book | LadderKind::AtClose => (terms.price, terms.display),
@@ -554,15 +552,15 @@ impl Exchange {
         let funded_at = if keeps_priority && order.is_unpriced() { order.funded_at } else { funded_at };
         let request = RiskRequest { side, qty, value, open: leaves, before: Some(before) };
         let number = order.view.account;
-        let opened = (number >= FIRST_ACCOUNT).then(|| self.opened_trader(number, market)).flatten();
-        if let Some(account) = self.accounts.account(number).or(opened.as_ref()) {
+        let opened = (number >= FIRST_ACCOUNT).then(|| self.ledger.opened_trader(number, market)).flatten();
+        if let Some(account) = self.ledger.accounts.account(number).or(opened.as_ref()) {
             self.check_permission(market, number, account, holding, &request)?;
             if holding.is_some() {
                 self.check_risk_limits(market, number, account, holding, &request)?;
             }
         }
         if contract.is_some() {
-            let held = self.accounts.contracts.reservation(market, order.exposure(), before);
+            let held = self.ledger.accounts.contracts().reservation(market, order.exposure(), before);
             self.check_contract_funds(
                 market,
                 number,
@@ -575,15 +573,15 @@ impl Exchange {
                 Side::Buy => {
                     let held = required_funds(market, order.fees, order.funded_at, before);
                     let more = required_funds(market, order.fees, funded_at, leaves) - held;
-                    self.accounts.check_money(market.currency, number, more)?;
+                    self.ledger.accounts.check_money(market.currency, number, more)?;
                 }
                 Side::Sell if market.has_base() => {
                     let more = market.base_amount(leaves) - market.base_amount(before);
-                    self.accounts.check_money(market.base, number, more)?;
+                    self.ledger.accounts.check_money(market.base, number, more)?;
                 }
                 Side::Sell => {
                     let more = i128::from(leaves.0) - i128::from(before.0);
-                    self.accounts.check_shares(holding, more)?;
+                    self.ledger.accounts.check_shares(holding, more)?;
                 }
             }
         }

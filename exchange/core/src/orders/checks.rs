@@ -1,9 +1,10 @@
 //! Validation of an order's terms and of its account's risk limits. The checks have no side effects and run
 //! in a fixed order, because the first failure determines the reject reason.
 
-use crate::accounts::Holding;
-use crate::accounts::settlement::notional_value;
 use crate::instruments::Instrument;
+use OrderType::{Limit, Market, Stop, StopLimit};
+use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
+use ledger::{Holding, RiskRequest, notional_value};
 use std::hint::select_unpredictable;
 use wire::command::{InstrumentTerms, OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
@@ -11,9 +12,6 @@ use wire::market::MarketTerms;
 use wire::stops::StopLoss;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{Money, Nanos, Price, Qty, Rules};
-
-use OrderType::{Limit, Market, Stop, StopLimit};
-use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
 
 /// An instrument's terms, as known to a program that follows the event stream. With them, that program can
 /// run the engine's own checks on an order without sending the order.
@@ -268,19 +266,6 @@ pub(crate) fn worst_price(instrument: &Instrument, terms: &Terms) -> Price {
         Market => instrument.protection(terms.side, instrument.reference),
         Stop => instrument.protection(terms.side, terms.stop_price),
     }
-}
-
-/// The input to the risk checks: a new order, or an order as it would be after a replace.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RiskRequest {
-    pub(crate) side: Side,
-    pub(crate) qty: Qty,
-    /// The value of this quantity at the worst price at which it can trade.
-    pub(crate) value: i128,
-    /// The quantity that would be open.
-    pub(crate) open: Qty,
-    /// The quantity that is open now; `None` for a new order.
-    pub(crate) before: Option<Qty>,
 }
 
 /// Whether the order can only bring the position nearer to zero, even if all other open orders of the account

@@ -10,10 +10,9 @@
 //! Since rules version 3, the oldest ClOrdIDs are evicted when the table is nearly full
 //! ([`crate::orders::eviction`]).
 
-use crate::collections::block_queue::BlockQueue;
-use crate::collections::index::{HashIndex, Vacancy};
 use crate::limits::MAX_NAMES;
 use book::Slot;
+use collections::{BlockQueue, HashIndex, Vacancy};
 use memory::{ReservedVec, prefetch};
 use wire::command::Side;
 use wire::event::{OrderStatus, OrderView};

@@ -10,11 +10,11 @@
 //! would fill the table. Such an order is then also indexed by its order id, which the gateway's lookup
 //! supplies.
 
-use crate::collections::index::Vacancy;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Evicted, MOST_EVICTED};
 use crate::sessions::rejections::sender_of;
 use book::Slot;
+use collections::Vacancy;
 use wire::attachment::FirstAttempt;
 use wire::event::RejectReason;
 use wire::extension::IdCheck;

@@ -4,13 +4,13 @@
 //! price. In continuous trading it reserves nothing, and pays for each fill from the available balance. In an
 //! auction, its reservation is topped up once the price is known.
 
-use crate::accounts::settlement::{fee, notional_value, required_funds};
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
 use crate::orders::checks;
 use crate::orders::{LadderKind, Order, accepts};
 use book::auction::MarketOrders;
 use book::{Level, Slot};
+use ledger::{Market, fee, notional_value, required_funds};
 use wire::command::{Algorithm, NewOrder, OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, RejectReason};
 use wire::market::Fees;
@@ -110,7 +110,7 @@ impl Exchange {
     /// continue to the next level.
     fn offered_at(&self, level: &Level, taker: &Taker<'_>, market: &MatchingTerms) -> (u64, bool) {
         let is_own = |slot: &Slot| self.orders.tag(*slot) == taker.participant.0;
-        let mode = self.self_trade_of(taker.participant, taker.terms.self_trade);
+        let mode = self.ledger.self_trade_of(taker.participant, taker.terms.self_trade);
         let queue = self.tradable(level);
         if mode == SelfTrade::Allow || !self.tradable(level).any(|slot| is_own(&slot)) {
             let total = if self.pending_cancels.is_empty() {
@@ -208,7 +208,7 @@ impl Exchange {
     }
 
     pub(crate) fn available(&self, account: AccountId, market: &MatchingTerms) -> i128 {
-        self.accounts.cash(account, market.currency).available.0
+        self.ledger.accounts.cash(account, market.currency).available.0
     }
 
     /// How much of a market buy's open quantity the account's available balance can pay for at this price.
@@ -251,7 +251,7 @@ impl Exchange {
                 continue;
             }
             if further_funds(&order, price, market) <= self.available(order.view.account, market) {
-                self.orders.change(slot, |order| self.accounts.fund_at(order, price, market));
+                self.orders.change(slot, |order| order.fund_at(price, market, &mut self.ledger.accounts));
             } else {
                 self.cancel_resting(slot, CancelReason::NoLiquidity, ClOrdId::default(), context);
                 has_cancelled = true;

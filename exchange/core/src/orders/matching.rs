@@ -108,7 +108,7 @@ impl Exchange {
             && self.rules.market_buys_pay_their_cost()
             && !market.id.is_contract()
         {
-            self.accounts.fund_at(order, Price(0), market);
+            order.fund_at(Price(0), market, &mut self.ledger.accounts);
         }
     }
 
@@ -200,7 +200,7 @@ impl Exchange {
         context.corridor = Some((low, high));
         let pays_as_it_trades = Self::pays_as_it_trades(taker, market);
         let prevents_self_trades =
-            self.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
+            self.ledger.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
         let mut traded = None;
         let mut end = SweepEnd::Done;
         while taker.leaves() > Qty(0) {
@@ -297,7 +297,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Option<SweepEnd> {
         let prevents = self.rules.prevents_self_trades_first()
-            && self.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
+            && self.ledger.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
         let level = self.orders.best(market.book(taker.side().opposite())).filter(|_| prevents);
         let met = if market.algorithm == Algorithm::PriceTime { 1 } else { usize::MAX };
         let own = level.and_then(|level| {
@@ -461,7 +461,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> TradeParty {
         let (before, mut addressee) = (Qty(order.leaves().0 + matched.qty.0), order.addressee());
-        let mut fee = self.accounts.settle_fill(
+        let mut fee = self.ledger.accounts.settle_fill(
             market,
             order.exposure(),
             before,
@@ -549,7 +549,7 @@ impl Exchange {
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> SelfTradeAction {
-        let mode = self.self_trade_of(taker.participant, taker.terms().self_trade);
+        let mode = self.ledger.self_trade_of(taker.participant, taker.terms().self_trade);
         match mode {
             SelfTrade::Allow => {}
             SelfTrade::CancelNewest => return SelfTradeAction::CancelIncoming,
@@ -571,7 +571,7 @@ impl Exchange {
                 }
                 let before = taker.leaves();
                 taker.reduce(by);
-                self.accounts.change_open_qty(market, taker.exposure(), before, taker.leaves());
+                self.ledger.accounts.change_open_qty(market, taker.exposure(), before, taker.leaves());
                 self.report_change(
                     context,
                     taker.addressee(),
@@ -597,7 +597,7 @@ impl Exchange {
         self.orders.change(slot, |order| order.reduce(by));
         let order = self.orders.order(slot);
         let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
-        self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
+        self.ledger.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
         self.report_change(
             context,
             addressee,

@@ -7,27 +7,26 @@
 //! because call overhead would make up a tenth of an order's instructions. Rarely needed code stays out of
 //! line to keep the hot code compact.
 
-use crate::accounts::settlement::{Exposure, notional_value, required_funds};
-use crate::accounts::{Account, Accounts, Holding, HoldingId};
 use crate::contracts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
-use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::age;
-use crate::orders::checks::{self, RiskRequest};
+use crate::orders::checks;
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdKey, ClOrdIdRef, ClOrdIdState};
 use crate::orders::echoes::EchoId;
 use crate::orders::eviction::ClOrdIdUse;
-use crate::orders::expiry::Timer;
 use crate::orders::market_orders::{Taker, Valuation};
 use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{LadderKind, Order, SessionLinks, accepts};
 use book::Slot;
 use cluster::planted::is_poison;
-use wire::attachment::{Amount, TooOld};
-use wire::command::{
-    Checks, NewOrder, Permission, Phase, PostOnly, Side, Terms, TimeInForce, Trading, Verification,
+use collections::Timer;
+use ledger::{
+    Account, Accounts, Exposure, FIRST_ACCOUNT, Holding, HoldingId, Market, RiskRequest, notional_value,
+    required_funds,
 };
+use wire::attachment::{Amount, TooOld};
+use wire::command::{Checks, NewOrder, Permission, Phase, PostOnly, Side, Terms, TimeInForce};
 use wire::event::{Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected};
 use wire::extension::Extended;
 use wire::market::Fees;
@@ -179,11 +178,11 @@ impl Exchange {
         };
         if Accounts::require_account(market.checks) {
             if holding == HoldingId::NONE {
-                let made = self.accounts.find_or_create_holding(view.account, market.id);
+                let made = self.ledger.accounts.find_or_create_holding(view.account, market.id);
                 order.holding = made.expect("the checks have found room for a holding");
             }
-            self.accounts.set_recent(view.account, market.id, order.holding);
-            self.accounts.open_order(market, order.exposure(), order.leaves(), money);
+            self.ledger.accounts.set_recent(view.account, market.id, order.holding);
+            self.ledger.accounts.open_order(market, order.exposure(), order.leaves(), money);
         }
         order
     }
@@ -314,9 +313,9 @@ impl Exchange {
         let found = self.check_capacity(&market, number, participant, rests)?;
         let opened;
         let account = if number < FIRST_ACCOUNT {
-            self.accounts.account(number)
+            self.ledger.accounts.account(number)
         } else {
-            opened = self.opened_trader(number, &market);
+            opened = self.ledger.opened_trader(number, &market);
             opened.as_ref()
         };
         self.check_account(market.checks, account, participant)?;
@@ -347,16 +346,16 @@ impl Exchange {
                 match side {
                     Side::Buy => {
                         money = required_funds(&market, fees, funded_at, qty);
-                        self.accounts.check_money(market.currency, number, money + cost)?;
+                        self.ledger.accounts.check_money(market.currency, number, money + cost)?;
                     }
                     Side::Sell if market.has_base() => {
                         money = market.base_amount(qty);
-                        self.accounts.check_money(market.base, number, money)?;
+                        self.ledger.accounts.check_money(market.base, number, money)?;
                     }
-                    Side::Sell => self.accounts.check_shares(found, i128::from(qty.0))?,
+                    Side::Sell => self.ledger.accounts.check_shares(found, i128::from(qty.0))?,
                 }
                 if number >= FIRST_ACCOUNT {
-                    self.check_balance_places(number, &market)?;
+                    self.ledger.check_balance_places(number, &market)?;
                 }
             }
         }
@@ -399,9 +398,9 @@ impl Exchange {
         if !Accounts::require_account(market.checks) {
             return Ok(None);
         }
-        let holding = self.accounts.find_recent_holding(account, market.id);
+        let holding = self.ledger.accounts.find_recent_holding(account, market.id);
         if holding.is_none() {
-            self.check_share_of_holdings(participant)?;
+            self.ledger.check_share_of_holdings(participant)?;
         }
         Ok(holding)
     }
@@ -425,7 +424,7 @@ impl Exchange {
         if free == 0 {
             Err(RejectReason::BookFull)
         } else if own as usize >= free
-            || self.customer_terms(participant).is_some_and(|terms| own >= terms.open_orders)
+            || self.ledger.customer_terms(participant).is_some_and(|terms| own >= terms.open_orders)
         {
             Err(RejectReason::OpenOrdersLimit)
         } else {
@@ -446,23 +445,10 @@ impl Exchange {
             Some(found) if found.participant != participant => return Err(RejectReason::AccountNotPermitted),
             _ => {}
         }
-        if self.accounts.participant(participant).is_some_and(|found| found.has_stopped_itself) {
+        if self.ledger.accounts.participant(participant).is_some_and(|found| found.has_stopped_itself) {
             return Err(RejectReason::ParticipantStopped);
         }
-        self.check_participant(participant)
-    }
-
-    /// Whether the participant is verified and not stopped by the kill switch.
-    #[inline(always)]
-    pub(crate) fn check_participant(&self, participant: ParticipantId) -> Result<(), RejectReason> {
-        let Some(found) = self.accounts.participant(participant) else { return Ok(()) };
-        if found.trading == Trading::Stopped {
-            return Err(RejectReason::ParticipantStopped);
-        }
-        match found.verification {
-            Verification::Verified => Ok(()),
-            Verification::Pending | Verification::Suspended => Err(RejectReason::NotVerified),
-        }
+        self.ledger.check_participant(participant)
     }
 
     /// Checks that the account's trading permission allows this order. A close-only account needs a holding
@@ -481,14 +467,17 @@ impl Exchange {
         let known = if Accounts::require_account(market.checks) {
             holding
         } else {
-            self.accounts.find_holding(number, market.id)
+            self.ledger.accounts.find_holding(number, market.id)
         };
         let has_position = holding.is_some() || market.has_base();
         let closes = || {
             has_position
-                && checks::only_closes(&self.accounts.checked_holding(market, number, holding), request)
+                && checks::only_closes(
+                    &self.ledger.accounts.checked_holding(market, number, holding),
+                    request,
+                )
         };
-        match self.accounts.permission(account, known) {
+        match self.ledger.accounts.permission(account, known) {
             Permission::Trade => Ok(()),
             Permission::CloseOnly if closes() => Ok(()),
             Permission::CloseOnly | Permission::Nothing => Err(RejectReason::NotPermitted),
@@ -505,15 +494,15 @@ impl Exchange {
         holding: Option<HoldingId>,
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
-        let limits = self.accounts.limits(account, holding);
+        let limits = self.ledger.accounts.limits(account, holding);
         if market.has_base() && { limits.position } != Qty(0) {
             return checks::check_risk_limits(
                 limits,
-                &self.accounts.checked_holding(market, number, holding),
+                &self.ledger.accounts.checked_holding(market, number, holding),
                 request,
             );
         }
-        let held = holding.map_or(&Holding::NONE, |id| self.accounts.holding(id));
+        let held = holding.map_or(&Holding::NONE, |id| self.ledger.accounts.holding(id));
         checks::check_risk_limits(limits, held, request)
     }
 
@@ -571,7 +560,7 @@ impl Exchange {
         self.cancel_triggers(slot);
         let mut order = self.orders.order(slot);
         let market = &self.instruments.existing(order.instrument()).market;
-        close_order(&mut order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
+        close_order(&mut order, market, reason, &mut self.ledger.accounts, &mut self.cl_ord_ids);
         let body = Cancelled { order: order.view, request, reason, reserved: [0; 3] };
         let (addressee, subject) = (order.addressee(), order.subject());
         self.report_change(context, addressee, subject, &body);
@@ -588,7 +577,7 @@ impl Exchange {
         reason: CancelReason,
         context: &mut CommandContext<'_>,
     ) {
-        close_order(order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
+        close_order(order, market, reason, &mut self.ledger.accounts, &mut self.cl_ord_ids);
         let body = Cancelled { order: order.view, request: ClOrdId::default(), reason, reserved: [0; 3] };
         self.report_change(context, order.addressee(), order.subject(), &body);
         self.echoes.release(order.echo);

@@ -1,13 +1,13 @@
 //! Storage for open orders. Each order's record fills two cache lines. Fields that few orders need, the *rare
 //! terms*, live in a side table to keep the record that small.
 
-use crate::accounts::HoldingId;
 use crate::orders::checks;
 use crate::orders::cl_ord_ids::ClOrdIdRef;
 use crate::orders::echoes::EchoId;
-use crate::orders::expiry::Timer;
 use crate::orders::{LadderKind, Order, QuoteKey, SessionLinks};
 use book::{OrderStore, Room, Slot};
+use collections::Timer;
+use ledger::HoldingId;
 use memory::ReservedVec;
 use std::ops::{Deref, DerefMut};
 use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};

@@ -21,7 +21,7 @@ impl Exchange {
             // the participant's orders.
             Err(RejectReason::DropCopyOnly)
         } else {
-            let participant = self.accounts.participant(self.sessions.participant(session));
+            let participant = self.ledger.accounts.participant(self.sessions.participant(session));
             participant.map(|_| ()).ok_or(RejectReason::UnknownParticipant)
         }
     }
@@ -87,7 +87,7 @@ impl Exchange {
         attached.set(context.attachments.returned());
         let is_on = switch.map(|KillSwitch(is_on)| is_on != 0);
         if let Some(is_on) = is_on {
-            self.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
+            self.ledger.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
             attached.add(&KillSwitch(is_on.into()));
         }
         let begun = self.with_owners(participant, |exchange, owners| {

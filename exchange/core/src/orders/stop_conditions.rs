@@ -1,7 +1,6 @@
 //! Stop-losses on limit orders, and trailing stops: their checks, and what happens when they trigger
 //! (docs/internals/matching.md, section 6). Since rules version 9.
 
-use crate::accounts::settlement::required_funds;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
 use crate::orders::cl_ord_ids::ClOrdIdState;
@@ -11,6 +10,7 @@ use crate::orders::stop_index::IndexedOrder;
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{LadderKind, Order, accepts, checks};
 use book::Slot;
+use ledger::{Market, required_funds};
 use wire::command::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
 use wire::stops::{StopLoss, Trail, TrailedStop, Unnamed};
@@ -296,7 +296,7 @@ impl Exchange {
         (order.view.terms.price, order.view.terms.post_only) = (order.limit, PostOnly::No);
         // A buy at the market may be unable to pay its last level in full, so it reserves nothing more.
         let funded_at = if is_like_stop { order.limit.min(order.funded_at) } else { order.limit };
-        self.accounts.fund_at(&mut order, funded_at, market);
+        order.fund_at(funded_at, market, &mut self.ledger.accounts);
         order.echo = self.echoes.replace_value(order.echo, &StopLoss { is_triggered: 1, ..stop_loss });
         let triggered = Replaced { order: order.view, orig_cl_ord_id: no_id, reserved };
         self.report_change(context, order.addressee(), order.subject(), &triggered);
@@ -330,7 +330,7 @@ impl Exchange {
                 || !market.is_funded()
                 || funds(price) - funds(order.funded_at) <= self.available(order.view.account, market).max(0)
         };
-        let avoids_own = self.self_trade_of(order.participant, stop.self_trade) != SelfTrade::Allow;
+        let avoids_own = self.ledger.self_trade_of(order.participant, stop.self_trade) != SelfTrade::Allow;
         let (mut found, mut unfilled) = (None, order.leaves().0);
         for level in self.orders.levels(market.book(side.opposite())) {
             let price = market.price(level.key());

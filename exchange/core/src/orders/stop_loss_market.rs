@@ -5,12 +5,12 @@
 //! set the price, and could miss it. The order is cancelled instead, and a *successor* takes its place: a stop order
 //! that is triggered at once. The successor's ClOrdID names the order that it continues.
 
-use crate::accounts::settlement::required_funds;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::matching::SweepEnd;
 use crate::orders::new_order::{Admission, new_view};
 use crate::orders::{LadderKind, Order, checks};
+use ledger::{Market, required_funds};
 use wire::command::{Phase, Side, Terms};
 use wire::event::{Accepted, CancelReason, OrderStatus};
 use wire::stops::Continued;
@@ -32,7 +32,7 @@ impl Exchange {
         }
         if order.side() == Side::Buy {
             // Like any market buy, the order pays for each fill from the available balance.
-            self.accounts.fund_at(&mut order, Price(0), market);
+            order.fund_at(Price(0), market, &mut self.ledger.accounts);
         }
         let end = match order.side() {
             _ if !can_trade => SweepEnd::Done,

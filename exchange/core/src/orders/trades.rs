@@ -1,8 +1,8 @@
 //! The last trades of the day, kept for busts and corrections.
 
-use crate::accounts::HoldingId;
-use crate::collections::block_queue::BlockQueue;
 use crate::orders::echoes::EchoId;
+use collections::BlockQueue;
+use ledger::HoldingId;
 use wire::command::Side;
 use wire::event::TradeSide;
 use wire::extension::LastReport;

@@ -1,11 +1,11 @@
 //! Cancel on disconnect and dead man's switches. Both schedule the cancellation of a session's orders.
 //! Deadlines are measured by the log's timestamps, so all replicas cancel at the same command.
 
-use crate::collections::registry::Registry;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::CancelResult;
 use crate::sessions::{Owner, Session, Sessions};
+use collections::Registry;
 use std::collections::BTreeMap;
 use wire::command::{CancelOnDisconnect, CancelWhen, GatewayPresence, LogoutReason, Presence};
 use wire::event::CancelReason;

@@ -5,15 +5,24 @@
 //! request comes through.
 
 use crate::auctions::phases::reject_extra;
-use crate::collections::registry::Registry;
 use crate::exchange::{CommandContext, Exchange};
+use crate::orders::SessionOrders;
+use crate::sessions::Sessions;
 use crate::sessions::rejections::sender_of;
+use app::EventSink;
+use collections::Registry;
 use smallvec::{SmallVec, smallvec};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::event::{RejectReason, SessionAssigned};
 use wire::extra::{CreateKey, RevokeKey, TrustSession};
 use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash, Trusted};
-use wire::{AttachmentBuffer, Command, ExtraCommandKind, Nanos, ParticipantId, SessionId};
+use wire::{AttachmentBuffer, Command, ExtraCommandKind, Nanos, ParticipantId, Rules, SessionId};
+
+/// The maximum number of API keys that a participant can create in 24 hours. Creation is rate-limited because
+/// a key's id and memory are never reclaimed.
+const MAX_CREATED_A_DAY: u32 = 10_000;
+
+const DAY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
 /// A key and its owner.
 #[derive(Clone, Copy, Debug, Default)]
@@ -95,13 +104,14 @@ impl Keys {
         Ok(())
     }
 
-    fn add(&mut self, key: Key) -> Result<SessionId, RejectReason> {
+    pub(crate) fn add(&mut self, key: Key, orders: &mut SessionOrders) -> Result<SessionId, RejectReason> {
         let number = self.next_number(key.state.token)?;
         self.used_tokens.insert(key.state.token);
         self.by_participant.insert((key.participant, number));
         self.count += 1;
         self.keys.raise(self.count);
         self.keys[place(number)] = key;
+        orders.raise_keys(self.count);
         Ok(number)
     }
 
@@ -123,6 +133,66 @@ impl Keys {
     fn is_trusted(&self, session: SessionId) -> bool {
         self.trusted.get(&session).is_some_and(|token| self.logon_tokens.get(&session) == Some(token))
     }
+
+    pub(crate) fn check_new(&self, state: &ApiKey, rules: Rules, now: Nanos) -> Result<(), RejectReason> {
+        let ApiKey { token, scopes, .. } = *state;
+        let is_valid = token != TokenHash::NONE
+            && scopes != Scopes(0)
+            && Scopes::ALL.includes(scopes)
+            && state.is_valid_at(now);
+        if !is_valid || !rules.has_api_keys() {
+            return Err(RejectReason::OutOfRange);
+        }
+        self.next_number(token).map(|_| ())
+    }
+
+    /// The scopes that `agent` may exercise for an API key. Empty unless the agent is trusted and the key is
+    /// valid at `now`.
+    pub(crate) fn scopes(&self, agent: SessionId, key: SessionId, now: Nanos) -> Scopes {
+        let valid = self.get(key).filter(|key| key.state.is_valid_at(now) && self.is_trusted(agent));
+        valid.map_or(Scopes(0), |key| key.state.scopes)
+    }
+
+    /// Adds a key that a participant asks for itself, unless it has `most` keys or has created too many today.
+    pub(crate) fn add_own(
+        &mut self,
+        key: Key,
+        most: u32,
+        rules: Rules,
+        now: Nanos,
+        orders: &mut SessionOrders,
+    ) -> Result<SessionId, RejectReason> {
+        let (participant, counts_valid) = (key.participant, rules.counts_valid_keys());
+        let counts =
+            |key: &SessionId| !counts_valid || self.get(*key).is_some_and(|key| key.state.is_valid_at(now));
+        let recent = self
+            .created
+            .get(&participant)
+            .filter(|(since, _)| (*since..since.saturating_add(DAY)).contains(&now));
+        let (since, created) = recent.copied().unwrap_or((now, 0));
+        if self.of(participant).filter(counts).count() >= most as usize || created >= MAX_CREATED_A_DAY {
+            return Err(RejectReason::OpenOrdersLimit);
+        }
+        self.check_new(&key.state, rules, now)?;
+        let number = self.add(key, orders)?;
+        if counts_valid {
+            self.created.insert(participant, (since, created + 1));
+            self.unlist_revoked(participant, |key| orders.count(key) > 0);
+        }
+        Ok(number)
+    }
+}
+
+impl Sessions {
+    pub(crate) fn announce_key(&self, key: SessionId, events: &mut EventSink) {
+        let found = self.keys.get(key).expect("the caller has found it");
+        self.announce_session(key, &AttachmentBuffer::of(&found.state), events);
+    }
+
+    fn announce_session(&self, session: SessionId, attached: &AttachmentBuffer, events: &mut EventSink) {
+        events.announce(&SessionAssigned { session, participant: self.participant(session) });
+        events.attach(attached.get());
+    }
 }
 
 /// The scope that a request about orders needs; `None` for other commands.
@@ -143,37 +213,19 @@ impl Exchange {
     pub(crate) fn create_key(&mut self, command: &CreateKey, context: &mut CommandContext<'_>) {
         let CreateKey { participant, scopes, expires, token, .. } = *command;
         let state = ApiKey { token, expires, scopes, is_revoked: 0 };
-        let created = self.check_new_key(&state, context.timestamp).and_then(|()| {
-            self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
-            self.add_key(Key { participant, state })
+        let created = self.sessions.keys.check_new(&state, self.rules, context.timestamp).and_then(|()| {
+            self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
+            self.sessions.keys.add(Key { participant, state }, &mut self.session_orders)
         });
         match created {
-            Ok(key) => self.announce_key_state(key, context),
+            Ok(key) => self.sessions.announce_key(key, context.events),
             Err(reason) => reject_extra(ExtraCommandKind::CreateKey, reason, context),
         }
     }
 
-    pub(crate) fn check_new_key(&self, state: &ApiKey, now: Nanos) -> Result<(), RejectReason> {
-        let ApiKey { token, scopes, .. } = *state;
-        let is_valid = token != TokenHash::NONE
-            && scopes != Scopes(0)
-            && Scopes::ALL.includes(scopes)
-            && state.is_valid_at(now);
-        if !is_valid || !self.rules.has_api_keys() {
-            return Err(RejectReason::OutOfRange);
-        }
-        self.sessions.keys.next_number(token).map(|_| ())
-    }
-
-    pub(crate) fn add_key(&mut self, key: Key) -> Result<SessionId, RejectReason> {
-        let number = self.sessions.keys.add(key)?;
-        self.session_orders.raise_keys(self.sessions.keys.count);
-        Ok(number)
-    }
-
     pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
         match self.sessions.keys.revoke(command.key) {
-            Ok(()) => self.announce_key_state(command.key, context),
+            Ok(()) => self.sessions.announce_key(command.key, context.events),
             Err(reason) => reject_extra(ExtraCommandKind::RevokeKey, reason, context),
         }
     }
@@ -188,24 +240,7 @@ impl Exchange {
             TokenHash::NONE => trusted.remove(&session),
             token => trusted.insert(session, token),
         };
-        self.announce_session(session, &AttachmentBuffer::of(&Trusted(token)), context);
-    }
-
-    pub(crate) fn announce_key_state(&self, key: SessionId, context: &mut CommandContext<'_>) {
-        let found = self.sessions.keys.get(key).expect("the caller has found it");
-        self.announce_session(key, &AttachmentBuffer::of(&found.state), context);
-    }
-
-    fn announce_session(
-        &self,
-        session: SessionId,
-        attached: &AttachmentBuffer,
-        context: &mut CommandContext<'_>,
-    ) {
-        context
-            .events
-            .announce(&SessionAssigned { session, participant: self.sessions.participant(session) });
-        context.events.attach(attached.get());
+        self.sessions.announce_session(session, &AttachmentBuffer::of(&Trusted(token)), context.events);
     }
 
     // -- clients --------------------------------------------------------------------------------------------
@@ -214,7 +249,7 @@ impl Exchange {
     pub(crate) fn show_token(&mut self, session: SessionId, context: &mut CommandContext<'_>) {
         let shown: LogonToken = context.attachments.value().unwrap_or_default();
         if self.sessions.keys.set_logon_token(session, shown.0) {
-            self.announce_session(session, &AttachmentBuffer::of(&shown), context);
+            self.sessions.announce_session(session, &AttachmentBuffer::of(&shown), context.events);
         }
     }
 
@@ -227,14 +262,6 @@ impl Exchange {
         all.map(|(_, other)| *other)
             .filter(|other| self.sessions.participant(*other) == participant)
             .collect()
-    }
-
-    /// The scopes that `agent` may exercise for an API key. Empty unless the agent is trusted and the key is
-    /// valid at `now`.
-    pub(crate) fn key_scopes(&self, agent: SessionId, key: SessionId, now: Nanos) -> Scopes {
-        let keys = &self.sessions.keys;
-        let valid = keys.get(key).filter(|key| key.state.is_valid_at(now) && keys.is_trusted(agent));
-        valid.map_or(Scopes(0), |key| key.state.scopes)
     }
 
     /// Authorises `agent` to act for the command's session until the command ends. On failure, rejects the
@@ -250,7 +277,7 @@ impl Exchange {
         let Some((owner, client_seq)) = sender_of(command) else { return true };
         let is_permitted = needed_scope(command).is_some_and(|needed| {
             if owner.is_key() {
-                self.key_scopes(agent, owner, context.timestamp).includes(needed)
+                self.sessions.keys.scopes(agent, owner, context.timestamp).includes(needed)
             } else {
                 self.sessions_sharing(agent).contains(&owner)
             }

@@ -13,11 +13,12 @@ pub(crate) mod drop_copies;
 pub(crate) mod keys;
 pub(crate) mod rejections;
 
-use crate::collections::registry::Registry;
 use crate::sessions::drop_copies::{DropCopies, DropCopySource};
 use crate::sessions::keys::Keys;
 use crate::sink;
 use app::EventSink;
+use collections::Registry;
+pub(crate) use ledger::MovedSession;
 use std::collections::BTreeMap;
 use wire::attachment::ConfirmedReport;
 use wire::batch::Step;
@@ -28,7 +29,7 @@ use wire::event::MoneyTransferred;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
 use wire::{
     AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId, ParticipantId,
-    ReportSeq, Rules, Seq, SessionId,
+    ReportSeq, Rules, SessionId,
 };
 
 /// The gateway instance through which a session is logged on.
@@ -149,13 +150,6 @@ impl Session {
         }
         (self.next_client_seq, self.numbers_began) = (1, now);
     }
-}
-
-/// The sequence number and timestamp of the command that reassigned a session away from a participant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MovedSession {
-    pub(crate) by: Seq,
-    pub(crate) at: Nanos,
 }
 
 /// Whether events of this kind are consumed by the gateway and never forwarded to the client.

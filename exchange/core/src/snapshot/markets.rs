@@ -1,15 +1,16 @@
-//! The snapshot sections for instrument terms, fees and customer settings, added in snapshot version 11.
+//! The snapshot sections for instrument terms, fees and logins, added in snapshot version 11.
 
-use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::exchange::Exchange;
 use crate::instruments::base_digits;
+use collections::records;
+use collections::sections::{SectionError, read_record, read_section, write_section};
+use ledger::Section;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use wire::command::{Permission, RiskLimits};
 use wire::customers::SessionLogin;
 use wire::market::{Fees, MarketTerms, WHOLE_VALUE};
-use wire::{AccountId, AttachmentBuffer, Attachments, InstrumentId, OrderId, ParticipantId, SessionId};
-use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use wire::{AttachmentBuffer, Attachments, InstrumentId, OrderId, SessionId};
+use zerocopy::IntoBytes;
 
 records! {
     /// A header, followed by the instrument's terms as `length` bytes of attachments.
@@ -23,18 +24,6 @@ records! {
     OrderFeesRecord {
         order: OrderId,
         fees: Fees,
-    }
-
-    CustomerRecord {
-        participant: ParticipantId,
-        fee_tier: u8,
-        is_limited: Flag,
-    }
-
-    RightsRecord {
-        account: AccountId,
-        limits: RiskLimits,
-        permission: Permission,
     }
 
     LoginRecord {
@@ -59,36 +48,20 @@ impl Exchange {
         let unusual = orders.filter(|order| Some(order.fees) != usual(order.instrument()));
         write_section(to, unusual.map(|order| OrderFeesRecord { order: order.id(), fees: order.fees }))?;
 
-        let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
-        write_section(
-            to,
-            participants.filter_map(|(participant, found)| {
-                let found = found.filter(|found| found.fee_tier != 0 || found.is_limited)?;
-                Some(CustomerRecord {
-                    participant,
-                    fee_tier: found.fee_tier,
-                    is_limited: found.is_limited.into(),
-                })
-            }),
-        )?;
-        let rights = self.accounts.opened_rights.iter();
-        write_section(
-            to,
-            rights.map(|(&account, &(limits, permission))| RightsRecord { account, limits, permission }),
-        )?;
+        self.ledger.write(Section::TiersAndRights, to)?;
         write_section(
             to,
             self.sessions.logins.iter().map(|(&session, &login)| LoginRecord { session, login }),
         )
     }
 
-    pub(super) fn read_markets(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_markets(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         let section = "markets";
         for _ in 0..read_record::<u64>(from, section)? {
             let MarketRecord { instrument, length } = read_record(from, section)?;
             let mut bytes = vec![0; length.into()];
             from.read_exact(&mut bytes)?;
-            self.restore_market(instrument, &bytes).ok_or(SnapshotError::Record { section })?;
+            self.restore_market(instrument, &bytes).ok_or(SectionError::Record { section })?;
         }
 
         let mut own_fees = BTreeMap::new();
@@ -104,18 +77,10 @@ impl Exchange {
                 .unwrap_or(self.instruments.existing(order.instrument()).market.fees);
         }
         if !own_fees.is_empty() {
-            return Err(SnapshotError::Record { section: "fees of orders" });
+            return Err(SectionError::Record { section: "fees of orders" });
         }
 
-        read_section(from, "customers", |CustomerRecord { participant, fee_tier, is_limited }| {
-            let found = self.accounts.participant_mut(participant).ok()?;
-            (found.fee_tier, found.is_limited) = (fee_tier, is_limited == Flag::Yes);
-            Some(())
-        })?;
-        read_section(from, "rights of opened accounts", |RightsRecord { account, limits, permission }| {
-            self.accounts.opened.terms(account)?;
-            self.accounts.opened_rights.insert(account, (limits, permission)).is_none().then_some(())
-        })?;
+        self.ledger.read(Section::TiersAndRights, from)?;
         read_section(from, "logins", |LoginRecord { session, login }| {
             self.sessions.get(session)?;
             self.sessions.logins.insert(session, login).is_none().then_some(())
@@ -128,7 +93,7 @@ impl Exchange {
         // the orders are already in the book, at prices counted in that tick.
         let market =
             MarketTerms::read(Attachments::read(bytes)?).filter(|market| market.grid == { terms.tick })?;
-        let base_digits = base_digits(&terms, market.base, &self.accounts)?;
+        let base_digits = base_digits(&terms, market.base, &self.ledger.accounts)?;
         self.instruments.set_market_terms(id, &market, base_digits);
         Some(())
     }

@@ -2,30 +2,33 @@
 //! on the state alone. Two exchanges with the same state write the same bytes, whatever their memory layout
 //! and capacity.
 //!
-//! Readers and writers are passed as trait objects. As generic code, this large module would be compiled again
-//! in every crate that uses it, for each kind of stream.
+//! The ledger encodes its own sections, and this module decides where they stand.
 //!
 //! The crate `engine` writes snapshot files, which contain more than the state.
 
+mod contracts;
+mod markets;
 mod read;
+mod rules_10;
+mod rules_6;
+mod rules_7;
+mod rules_9;
 mod write;
 
-use crate::accounts::HoldingId;
 use crate::audit::Violation;
-
 use crate::limits::Limits;
 use crate::orders::echoes::EchoId;
 use crate::orders::trades::TradeParty;
-use std::io::{self, Read, Write};
-use wire::command::{
-    CancelOnDisconnect, InstrumentTerms, MassScope, Permission, RiskLimits, Side, Trading, Verification,
-};
+use collections::records;
+use collections::sections::{Flag, SectionError};
+use ledger::HoldingId;
+use std::io;
+use wire::command::{CancelOnDisconnect, InstrumentTerms, MassScope, Side};
 use wire::event::OrderView;
 use wire::extension::LastReport;
 use wire::{
-    AccountId, ClOrdId, CompId, CurrencyCode, CurrencyId, Epoch, Incarnation, InstrumentId, Money, Nanos,
-    NodeId, Notional, OrderId, Outbound, ParticipantId, Price, Qty, ReportSeq, Rules, Seq, SessionId,
-    TradeId,
+    AccountId, ClOrdId, CompId, Epoch, Incarnation, InstrumentId, Money, Nanos, NodeId, Notional, OrderId,
+    Outbound, ParticipantId, Price, Qty, ReportSeq, Rules, Seq, SessionId, TradeId,
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
@@ -96,31 +99,22 @@ pub enum SnapshotError {
     Inconsistent(#[from] Violation),
 }
 
-macro_rules! records {
-    ($($(#[$doc:meta])* $name:ident { $($field:ident: $type:ty,)* })*) => {
-        $(
-            $(#[$doc])*
-            #[derive(Clone, Copy, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-            #[repr(C, packed)]
-            struct $name { $($field: $type,)* }
-        )*
-    };
+impl From<SectionError> for SnapshotError {
+    fn from(error: SectionError) -> Self {
+        match error {
+            SectionError::Io(error) => Self::Io(error),
+            SectionError::Record { section } => Self::Record { section },
+        }
+    }
 }
 
 records! {
     Head { magic: [u8; 8], version: u32, epoch: Epoch, rules: Rules, limits: Limits, seed: u64, last_trade: TradeId, before_today: TradeId, }
-    CurrencyRecord { currency: CurrencyId, decimals: u8, code: CurrencyCode, moved: Money, collected: Money, }
-    ParticipantRecord { participant: ParticipantId, trading: Trading, }
-    AccountRecord { account: AccountId, participant: ParticipantId, limits: RiskLimits, }
-    CashRecord { account: AccountId, currency: CurrencyId, available: Money, withheld: Money, }
     InstrumentRecord { terms: InstrumentTerms, last: Price, reference: Price, shares: i128, }
-    HoldingRecord { account: AccountId, instrument: InstrumentId, position: i128, open_buys: Qty, open_sells: Qty, day_volume: u64, open_orders: u32, own_limits: Flag, limits: RiskLimits, }
     SessionRecord { session: SessionId, owned: Flag, gateway: NodeId, incarnation: Incarnation, next_client_seq: u32, last_report: ReportSeq, participant: ParticipantId, }
     DeliveryRecord { session: SessionId, report: ReportSeq, marked: u64, numbered: u64, doubtful: ReportSeq, orphaned_below: u32, }
     OrderRecord { view: OrderView, limit: Price, session: SessionId, participant: ParticipantId, holding: u32, ladder: LadderRecord, shown: Qty, }
     ClOrdIdRecord { order: OrderId, session: SessionId, cl_ord_id: ClOrdId, state: ClOrdIdStateRecord, }
-    VerificationRecord { participant: ParticipantId, verification: Verification, }
-    PermissionRecord { account: AccountId, instrument: InstrumentId, permission: Permission, }
     DisconnectRecord { session: SessionId, rule: CancelOnDisconnect, due: Nanos, }
     ClosedOrderRecord { cl_ord_id: u32, instrument: InstrumentId, side: Side, cum: Qty, notional: Notional, }
     DayRecord { began: Nanos, }
@@ -134,30 +128,6 @@ records! {
     DropCopyRecord { session: SessionId, scope: MassScope, subject: u32, }
     PartyRecord { order: OrderId, session: SessionId, account: AccountId, holding: u32, cl_ord_id: ClOrdId, rate: i32, fee: Money, }
     TradeRecord { trade: TradeId, instrument: InstrumentId, busted: Flag, price: Price, qty: Qty, buyer: PartyRecord, seller: PartyRecord, }
-}
-
-// These modules must be declared after the `records!` macro, which they use.
-mod contracts;
-mod ledger;
-mod ledger_settings;
-mod markets;
-mod rules_10;
-mod rules_6;
-mod rules_7;
-mod rules_9;
-
-/// A one-byte boolean. Any value other than 0 or 1 fails to decode.
-#[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-#[repr(u8)]
-enum Flag {
-    No = 0,
-    Yes = 1,
-}
-
-impl From<bool> for Flag {
-    fn from(yes: bool) -> Self {
-        if yes { Self::Yes } else { Self::No }
-    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -176,41 +146,6 @@ enum ClOrdIdStateRecord {
     Filled = 2,
     Cancelled = 3,
     Expired = 4,
-}
-
-/// Writes a section: the number of records, then the records.
-fn write_section<T: IntoBytes + Immutable>(
-    to: &mut dyn Write,
-    records: impl Iterator<Item = T> + Clone,
-) -> io::Result<()> {
-    let count = records.clone().count() as u64;
-    to.write_all(&count.to_le_bytes())?;
-    records.into_iter().try_for_each(|record| to.write_all(record.as_bytes()))
-}
-
-fn read_record<T: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy>(
-    from: &mut dyn Read,
-    section: &'static str,
-) -> Result<T, SnapshotError> {
-    let mut bytes = [0; 512];
-    let bytes = &mut bytes[..size_of::<T>()];
-    from.read_exact(bytes)?;
-    T::try_read_from_bytes(bytes).map_err(|_| SnapshotError::Record { section })
-}
-
-/// Reads a section. `each` returns `None` if the record is invalid.
-fn read_section<T: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy>(
-    from: &mut dyn Read,
-    section: &'static str,
-    mut each: impl FnMut(T) -> Option<()>,
-) -> Result<(), SnapshotError> {
-    let mut count = [0; 8];
-    from.read_exact(&mut count)?;
-    for _ in 0..u64::from_le_bytes(count) {
-        let record = read_record(from, section)?;
-        each(record).ok_or(SnapshotError::Record { section })?;
-    }
-    Ok(())
 }
 
 impl From<&TradeParty> for PartyRecord {

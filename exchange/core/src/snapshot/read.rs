@@ -1,25 +1,24 @@
 //! Restores the state.
 
 use super::{
-    AccountRecord, CashRecord, ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, CurrencyRecord,
-    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, EvictedRecord, ExecutionRecord, Flag, Head,
-    HoldingRecord, InstrumentRecord, LadderRecord, LostIdRecord, MAGIC, MovedSessionRecord,
-    OLDEST_SNAPSHOT_VERSION, OrderRecord, ParticipantRecord, PermissionRecord, SNAPSHOT_VERSION,
-    SessionNumbersRecord, SessionRecord, SnapshotError, TradeRecord, UseRecord, VerificationRecord,
-    read_record, read_section,
+    ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, DayRecord, DeliveryRecord, DisconnectRecord,
+    DropCopyRecord, EvictedRecord, ExecutionRecord, Head, InstrumentRecord, LadderRecord, LostIdRecord,
+    MAGIC, MovedSessionRecord, OLDEST_SNAPSHOT_VERSION, OrderRecord, SNAPSHOT_VERSION, SessionNumbersRecord,
+    SessionRecord, SnapshotError, TradeRecord, UseRecord,
 };
-use crate::accounts::{Account, Cash, Currency, Holding, HoldingId, HoldingRow, Participant};
 use crate::exchange::{Exchange, Scratch};
 use crate::limits::Limits;
 use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, Evicted, FilledAmount};
 use crate::orders::echoes::EchoId;
-use crate::orders::expiry::Timer;
 use crate::orders::trades::Trade;
 use crate::orders::{LadderKind, Order, SessionLinks};
 use crate::sessions::disconnects::CancelOnDisconnectState;
 use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
 use book::Slot;
+use collections::Timer;
+use collections::sections::{Flag, SectionError, read_record, read_section};
 use hashbrown::HashMap;
+use ledger::{HoldingId, Section};
 use rustc_hash::FxBuildHasher;
 use std::io::Read;
 use wire::event::OrderStatus;
@@ -53,12 +52,12 @@ impl Exchange {
             "only a new exchange can restore a snapshot"
         );
         exchange.epoch = head.epoch;
-        exchange.rules = head.rules;
+        exchange.set_rules(head.rules);
         exchange.cl_ord_ids.seed(head.seed);
-        exchange.seed_ledger(head.seed);
+        exchange.ledger.set_seed(head.seed);
         exchange.trades.last = head.last_trade;
         exchange.trades.before_today = head.before_today;
-        exchange.restore_accounts(from)?;
+        exchange.ledger.read(Section::Accounts, from)?;
         exchange.restore_instruments(from)?;
         exchange.restore_sessions(from)?;
         if head.version >= 11 {
@@ -74,7 +73,7 @@ impl Exchange {
             })?;
         }
         if head.version >= 3 {
-            exchange.restore_permissions(from)?;
+            exchange.ledger.read(Section::Permissions, from)?;
         }
         if head.version >= 4 {
             read_section(from, "departures", |DisconnectRecord { session, rule, due }| {
@@ -108,7 +107,7 @@ impl Exchange {
         }
         if head.version >= 8 {
             exchange.read_evicted(from)?;
-            exchange.read_ledger(from)?;
+            exchange.ledger.read(Section::Transfers, from)?;
         }
         if head.version >= 9 {
             read_section(from, "moved sessions", |MovedSessionRecord { session, by, at }| {
@@ -116,14 +115,14 @@ impl Exchange {
                 exchange.sessions.moved.insert(session, MovedSession { by, at });
                 Some(())
             })?;
-            exchange.read_sent_money(from)?;
+            exchange.ledger.read(Section::SentMoney, from)?;
         }
         if head.version >= 10 {
-            exchange.read_moved_accounts(from)?;
+            exchange.ledger.read(Section::MovedAccounts, from)?;
         }
         if head.version >= 11 {
             exchange.read_rules_6(from)?;
-            exchange.read_ledger_settings(from)?;
+            exchange.ledger.read(Section::Settings, from)?;
             exchange.read_markets(from)?;
         }
         if head.version >= 12 {
@@ -136,13 +135,13 @@ impl Exchange {
             exchange.read_rules_10(from)?;
             exchange.read_contracts(from)?;
         }
-        exchange.accounts.count_holdings();
+        exchange.ledger.finish_restoring();
         exchange.scratch = Scratch::default();
         exchange.audit()?;
         Ok(exchange)
     }
 
-    fn restore_rules_2(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn restore_rules_2(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "day", |DayRecord { began }| {
             self.day_began = began;
             Some(())
@@ -156,7 +155,7 @@ impl Exchange {
         })
     }
 
-    fn read_evicted(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn read_evicted(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "forgotten names", |EvictedRecord { up_to, any }| {
             self.cl_ord_ids.evicted = Evicted { up_to, any: any == Flag::Yes };
             Some(())
@@ -167,7 +166,7 @@ impl Exchange {
             self.cl_ord_ids.restore_use(number - 1, used_at)
         })?;
         if number != self.cl_ord_ids.len() {
-            return Err(SnapshotError::Record { section: "uses of names" });
+            return Err(SectionError::Record { section: "uses of names" });
         }
         let mut lost: Vec<OrderId> = Vec::new();
         read_section(from, "orders that have lost names", |LostIdRecord { order }| {
@@ -178,7 +177,7 @@ impl Exchange {
         let slots = self.orders.slots().filter(|(_, order)| lost.binary_search(&order.id()).is_ok());
         let slots: Vec<Slot> = slots.map(|(slot, _)| slot).collect();
         if slots.len() != lost.len() {
-            return Err(SnapshotError::Record { section: "orders that have lost names" });
+            return Err(SectionError::Record { section: "orders that have lost names" });
         }
         for slot in slots {
             self.session_orders.lose_cl_ord_id(slot, &mut self.orders);
@@ -186,70 +185,20 @@ impl Exchange {
         Ok(())
     }
 
-    fn restore_accounts(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
-        let accounts = &mut self.accounts;
-        read_section(from, "currencies", |CurrencyRecord { currency, decimals, code, moved, collected }| {
-            *accounts.currencies.get_mut(usize::from(currency.0))? =
-                Some(Currency { decimals, code, moved, collected });
-            Some(())
-        })?;
-        read_section(from, "participants", |ParticipantRecord { participant, trading }| {
-            *accounts.participants.get_mut(participant.0 as usize)? = Some(Participant::new(trading));
-            accounts.participants.mark_used(participant.0);
-            Some(())
-        })?;
-        read_section(from, "accounts", |AccountRecord { account, participant, limits }| {
-            *accounts.accounts.get_mut(account.0 as usize)? = Some(Account::new(participant, limits));
-            accounts.accounts.mark_used(account.0);
-            Some(())
-        })?;
-        read_section(from, "cash", |CashRecord { account, currency, available, withheld }| {
-            accounts.owner(account)?;
-            accounts.currency(currency)?;
-            accounts.cash[(account, currency)] = Cash { available, withheld };
-            Some(())
-        })
-    }
-
-    fn restore_permissions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
-        let accounts = &mut self.accounts;
-        read_section(from, "verifications", |VerificationRecord { participant, verification }| {
-            accounts.participant_mut(participant).ok()?.verification = verification;
-            Some(())
-        })?;
-        read_section(from, "permissions", |PermissionRecord { account, instrument, permission }| {
-            accounts.set_permission(account, instrument, permission).ok()
-        })
-    }
-
-    fn restore_instruments(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn restore_instruments(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "instruments", |InstrumentRecord { terms, last, reference, shares }| {
             self.add_instrument(&terms)?;
             let found = self.instruments.get_mut(terms.instrument)?;
             (found.last, found.reference) = (last, reference);
             if !found.market.id.is_contract() {
-                self.accounts.shares[found.market.id.0 as usize] = shares;
+                self.ledger.accounts.restore_shares(found.market.id, shares);
             }
             Some(())
         })?;
-        read_section(from, "holdings", |record: HoldingRecord| {
-            let id = self.accounts.restore_holding(record.account, record.instrument)?;
-            let row: &mut HoldingRow = self.accounts.rows.get_mut(id.number() as usize)?;
-            row.holding = Holding {
-                position: record.position,
-                open_buys: record.open_buys,
-                open_sells: record.open_sells,
-                day_volume: record.day_volume,
-                open_orders: record.open_orders,
-            };
-            if record.own_limits == Flag::Yes {
-                self.accounts.set_own_limits(id, record.limits);
-            }
-            Some(())
-        })
+        self.ledger.read(Section::Holdings, from)
     }
 
-    fn restore_sessions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn restore_sessions(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "sessions", |record: SessionRecord| {
             let owner = Owner { gateway: record.gateway, incarnation: record.incarnation };
             self.sessions.restore(
@@ -267,7 +216,7 @@ impl Exchange {
 
     /// Restores the orders in the order written, which preserves their time priority. The ClOrdIDs are
     /// restored afterwards, because they refer to the orders.
-    fn restore_orders(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn restore_orders(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         let mut slots: HashMap<OrderId, Slot, FxBuildHasher> = HashMap::default();
         read_section(from, "orders", |record: OrderRecord| {
             let OrderRecord { view, limit, session, participant, holding, shown, .. } = record;
@@ -330,17 +279,17 @@ impl Exchange {
         if self.cl_ord_ids.link_redirects() || self.rules.forgets_old_ids() {
             Ok(())
         } else {
-            Err(SnapshotError::Record { section: "names" })
+            Err(SectionError::Record { section: "names" })
         }
     }
 
-    fn restore_trades(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn restore_trades(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "trades", |record: TradeRecord| {
             let TradeRecord { trade, instrument, price, qty, .. } = record;
             let (buyer, seller) = (record.buyer.into(), record.seller.into());
             let busted = record.busted == Flag::Yes;
             self.trades.restore(Trade { trade, instrument, busted, price, qty, buyer, seller })
         })?;
-        if self.trades.is_complete() { Ok(()) } else { Err(SnapshotError::Record { section: "trades" }) }
+        if self.trades.is_complete() { Ok(()) } else { Err(SectionError::Record { section: "trades" }) }
     }
 }

@@ -1,12 +1,13 @@
 //! Snapshot sections for the state of rules version 10, added in snapshot version 14.
 
-use super::{SnapshotError, read_record, read_section, write_section};
 use crate::exchange::Exchange;
 use crate::orders::trailed_prices::TrailStart;
+use collections::records;
+use collections::sections::{SectionError, read_record, read_section, write_section};
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use wire::{OrderId, Price, TradeId};
-use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use zerocopy::IntoBytes;
 
 records! {
     TrailStartRecord { order: OrderId, price: Price, after: TradeId, secured: Price, }
@@ -27,7 +28,7 @@ impl Exchange {
         )
     }
 
-    pub(super) fn read_rules_10(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_10(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         const SECTION: &str = "starts of trailing stops";
         self.max_order_age = read_record(from, "maximum order age")?;
         let mut starts = BTreeMap::new();
@@ -37,6 +38,6 @@ impl Exchange {
             .then_some(())
         })?;
         let restored = self.stop_index.change_starts(|order, _, _| starts.remove(&order));
-        restored.filter(|()| starts.is_empty()).ok_or(SnapshotError::Record { section: SECTION })
+        restored.filter(|()| starts.is_empty()).ok_or(SectionError::Record { section: SECTION })
     }
 }

@@ -1,6 +1,5 @@
 //! Snapshot sections for the state of rules version 6, added in snapshot version 11.
 
-use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::auctions::calls::RunningCall;
 use crate::exchange::Exchange;
 use crate::instruments::prices::{DatedPrice, PriceState};
@@ -8,6 +7,9 @@ use crate::orders::echoes::{EchoId, Echoes};
 use crate::quotes::protection::ProtectionState;
 use crate::sessions::keys::Key;
 use book::Slot;
+use collections::records;
+use collections::sections::{Flag, SectionError, read_record, read_section, write_section};
+use ledger::Section;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use wire::attachment::MAX_RETURNED_LEN;
@@ -17,7 +19,7 @@ use wire::keys::{ApiKey, TokenHash};
 use wire::quotes::Protection;
 use wire::terms::MAX_PRICE;
 use wire::{Attachments, InstrumentId, Nanos, OrderId, ParticipantId, Price, SessionId, TradeId};
-use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use zerocopy::IntoBytes;
 
 records! {
     PricesRecord {
@@ -49,11 +51,6 @@ records! {
     KeyRecord {
         participant: ParticipantId,
         state: ApiKey,
-    }
-
-    /// A participant whose own kill switch is on.
-    StoppedRecord {
-        participant: ParticipantId,
     }
 
     TokenRecord {
@@ -101,15 +98,15 @@ fn read_echoes(
     from: &mut dyn Read,
     echoes: &mut Echoes,
     mut each: impl FnMut(u64, Side, EchoId) -> Option<()>,
-) -> Result<(), SnapshotError> {
+) -> Result<(), SectionError> {
     let section = "attachments";
     let mut buffer = [0; MAX_RETURNED_LEN];
     for _ in 0..read_record::<u64>(from, section)? {
         let EchoRecord { number, side, length } = read_record(from, section)?;
-        let bytes = buffer.get_mut(..length.into()).ok_or(SnapshotError::Record { section })?;
+        let bytes = buffer.get_mut(..length.into()).ok_or(SectionError::Record { section })?;
         from.read_exact(bytes)?;
         let kept = Attachments::read(bytes).and_then(|found| each(number, side, echoes.insert(found)));
-        kept.ok_or(SnapshotError::Record { section })?;
+        kept.ok_or(SectionError::Record { section })?;
     }
     Ok(())
 }
@@ -127,10 +124,10 @@ impl Exchange {
         write_section(to, keys.logon_tokens().map(|(session, token)| TokenRecord { session, token }))
     }
 
-    pub(super) fn read_keys(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_keys(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "keys", |KeyRecord { participant, state }| {
-            self.accounts.participant(participant)?;
-            self.add_key(Key { participant, state }).ok().map(|_| ())
+            self.ledger.accounts.participant(participant)?;
+            self.sessions.keys.add(Key { participant, state }, &mut self.session_orders).ok().map(|_| ())
         })?;
         read_section(from, "trusted sessions", |TokenRecord { session, token }| {
             self.sessions.get(session).filter(|_| token != TokenHash::NONE)?;
@@ -161,9 +158,7 @@ impl Exchange {
                 }
             }),
         )?;
-        let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
-        let stopped = participants.filter(|(_, found)| found.is_some_and(|found| found.has_stopped_itself));
-        write_section(to, stopped.map(|(participant, _)| StoppedRecord { participant }))?;
+        self.ledger.write(Section::KillSwitches, to)?;
         let deadlines = self.disconnects.deadlines.iter();
         write_section(
             to,
@@ -201,7 +196,7 @@ impl Exchange {
         write_echoes(to, &self.echoes, parties)
     }
 
-    pub(super) fn read_rules_6(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_6(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         let is_price = |price| (Price(0)..=MAX_PRICE).contains(&price);
         read_section(from, "prices", |record: PricesRecord| {
             let PricesRecord { controls, static_reference, call_ends: ends, extensions, .. } = record;
@@ -219,10 +214,7 @@ impl Exchange {
             instrument.prices = PriceState { controls, static_reference, set, settled, call };
             Some(())
         })?;
-        read_section(from, "kill switches", |StoppedRecord { participant }| {
-            self.accounts.participant_mut(participant).ok()?.has_stopped_itself = true;
-            Some(())
-        })?;
+        self.ledger.read(Section::KillSwitches, from)?;
         read_section(from, "deadlines", |DeadlineRecord { session, holder, due, delay }| {
             self.sessions.can_own(session).then_some(())?;
             self.disconnects.set_deadline((session, holder), due, delay);

@@ -1,32 +1,20 @@
 //! Snapshot sections for the state of rules version 7, added in snapshot version 12.
 
-use super::{Flag, SnapshotError, read_section, write_section};
 use crate::administration::proposals::Proposal;
 use crate::exchange::Exchange;
 use crate::quotes::protection::GroupState;
+use collections::records;
+use collections::sections::{Flag, SectionError, once, read_section, write_section};
+use ledger::Section;
 use std::io::{self, Read, Write};
-use wire::command::RiskLimits;
-use wire::customers::CustomerTerms;
-use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId, Qty, SessionId};
-use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use wire::{InstrumentId, Nanos, OperatorName, ParticipantId, Qty, SessionId};
 
 records! {
     ProposalRecord { id: u64, until: Nanos, by: OperatorName, kind: u8, is_withdrawn: Flag, }
-    CustomerRecord { participant: ParticipantId, first_account: AccountId, }
-    TermsRecord { participant: ParticipantId, terms: CustomerTerms, }
-    LimitsRecord { instrument: InstrumentId, limits: RiskLimits, }
-    PrefixRecord { prefix: AccountName, owner: ParticipantId, }
     CreatedKeysRecord { participant: ParticipantId, since: Nanos, count: u32, }
-    PassedBatchRecord { session: SessionId, token: u64, }
     WatchedBuysRecord { instrument: InstrumentId, reported: Qty, next_check: Nanos, }
     /// An instrument with a market maker's quantity limits, and the counters of its protection group.
     MemberRecord { participant: ParticipantId, session: SessionId, instrument: InstrumentId, group: u16, state: GroupState, }
-}
-
-/// Rejects duplicate records: takes the result of a map insertion, and returns `None` if the key already
-/// existed.
-fn once<T>(before: Option<T>) -> Option<()> {
-    before.map_or(Some(()), |_| None)
 }
 
 impl Exchange {
@@ -41,23 +29,13 @@ impl Exchange {
                 is_withdrawn: is_withdrawn.into(),
             }),
         )?;
-        let participants = (0..).map(ParticipantId).take(self.accounts.participants.used());
-        let customer = |participant| {
-            Some(CustomerRecord { participant, first_account: self.first_account(participant)? })
-        };
-        write_section(to, participants.filter_map(customer))?;
-        let (terms, limits) = (self.customers.terms.iter(), self.customers.limits.iter());
-        write_section(to, terms.map(|(&participant, &terms)| TermsRecord { participant, terms }))?;
-        write_section(to, limits.map(|(&instrument, &limits)| LimitsRecord { instrument, limits }))?;
-        write_section(to, self.name_prefixes.iter().map(|(&prefix, &owner)| PrefixRecord { prefix, owner }))?;
+        self.ledger.write(Section::Customers, to)?;
         let created = self.sessions.keys.created.iter();
         write_section(
             to,
             created.map(|(&participant, &(since, count))| CreatedKeysRecord { participant, since, count }),
         )?;
-        let passed = self.ledger.settings.passed_batches.iter();
-        write_section(to, passed.map(|(&session, &token)| PassedBatchRecord { session, token }))?;
-        write_section(to, self.debts.iter().copied())?;
+        self.ledger.write(Section::BatchesAndDebts, to)?;
         let (watched, next_check) = (self.watched_buys.reported.iter(), self.watched_buys.next_check);
         write_section(
             to,
@@ -73,34 +51,18 @@ impl Exchange {
         write_section(to, protections.on_disconnect.iter().copied())
     }
 
-    pub(super) fn read_rules_7(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_7(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "proposals", |ProposalRecord { id, until, by, kind, is_withdrawn }| {
             once(
                 self.proposals
                     .insert(id, Proposal { until, by, kind, is_withdrawn: is_withdrawn == Flag::Yes }),
             )
         })?;
-        read_section(from, "first accounts", |CustomerRecord { participant, first_account }| {
-            self.accounts.opened.terms(first_account).filter(|terms| terms.participant == participant)?;
-            self.accounts.participant_mut(participant).ok()?.first_account = first_account;
-            Some(())
-        })?;
-        read_section(from, "terms of customers", |TermsRecord { participant, terms }| {
-            once(self.customers.terms.insert(participant, terms))
-        })?;
-        read_section(from, "limits of customers", |LimitsRecord { instrument, limits }| {
-            once(self.customers.limits.insert(instrument, limits))
-        })?;
-        read_section(from, "prefixes", |PrefixRecord { prefix, owner }| {
-            once(self.name_prefixes.insert(prefix, owner))
-        })?;
+        self.ledger.read(Section::Customers, from)?;
         read_section(from, "created keys", |CreatedKeysRecord { participant, since, count }| {
             once(self.sessions.keys.created.insert(participant, (since, count)))
         })?;
-        read_section(from, "passed batches", |PassedBatchRecord { session, token }| {
-            once(self.ledger.settings.passed_batches.insert(session, token))
-        })?;
-        read_section(from, "debts", |balance| self.debts.insert(balance).then_some(()))?;
+        self.ledger.read(Section::BatchesAndDebts, from)?;
         read_section(
             from,
             "market buys of calls",

@@ -1,16 +1,16 @@
 //! Snapshot sections for the state of rules version 9, added in snapshot version 13.
 
-use super::{SnapshotError, read_section, write_section};
 use crate::administration::supervision::mass_cancelled;
 use crate::exchange::Exchange;
 use crate::orders::pending_cancels::{CancelResult, PendingCancel};
 use crate::orders::stop_index::trigger_rank;
+use collections::records;
+use collections::sections::{SectionError, read_section, write_section};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
 use wire::command::MassScope;
 use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
 use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, Price, ReportSeq, Seq, SessionId};
-use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
     ConfirmedRecord { session: SessionId, report: ReportSeq, }
@@ -61,7 +61,7 @@ impl Exchange {
         write_section(to, pending.attached.get().bytes().iter().copied())
     }
 
-    fn read_pending_cancels(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn read_pending_cancels(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         const SECTION: &str = "pending mass cancels";
         let mut reasons = Vec::new();
         read_section(from, SECTION, |PendingCancelRecord { reason, last_slice, last_slice_at }| {
@@ -95,13 +95,13 @@ impl Exchange {
                 (bytes.len() < wire::MAX_MESSAGE_LEN).then(|| bytes.push(byte))
             })?;
             let mut attached = AttachmentBuffer::default();
-            attached.set(Attachments::read(&bytes).ok_or(SnapshotError::Record { section: SECTION })?);
+            attached.set(Attachments::read(&bytes).ok_or(SectionError::Record { section: SECTION })?);
             self.pending_cancels.queue.push_back(PendingCancel { orders, reason, result, attached });
         }
         Ok(())
     }
 
-    pub(super) fn read_rules_9(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_9(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "mass cancels", |executed| {
             self.mass_cancels.insert(executed);
             Some(())
@@ -115,7 +115,7 @@ impl Exchange {
     }
 
     /// Rebuilds the index of stop-losses and trailing stops from the orders' attachments.
-    fn read_stop_conditions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
+    fn read_stop_conditions(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         let conditions =
             self.orders.records().map(|(slot, order)| (order.id(), slot, self.condition_of(slot)));
         let mut trailing = BTreeMap::new();
@@ -139,6 +139,6 @@ impl Exchange {
         stops.sort_by_key(|(rank, ..)| *rank);
         let restored =
             stops.into_iter().try_for_each(|(_, slot, best)| self.restore_trailing_stop(slot, best));
-        restored.ok_or(SnapshotError::Record { section: "trailing stops" })
+        restored.ok_or(SectionError::Record { section: "trailing stops" })
     }
 }

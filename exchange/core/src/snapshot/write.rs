@@ -1,24 +1,23 @@
 //! Encodes the state.
 
 use super::{
-    AccountRecord, CashRecord, ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, CurrencyRecord,
-    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, EvictedRecord, ExecutionRecord, Head,
-    HoldingRecord, InstrumentRecord, LadderRecord, LostIdRecord, MAGIC, MovedSessionRecord, OrderRecord,
-    ParticipantRecord, PermissionRecord, SNAPSHOT_VERSION, SessionNumbersRecord, SessionRecord, TradeRecord,
-    UseRecord, VerificationRecord, write_section,
+    ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, DayRecord, DeliveryRecord, DisconnectRecord,
+    DropCopyRecord, EvictedRecord, ExecutionRecord, Head, InstrumentRecord, LadderRecord, LostIdRecord,
+    MAGIC, MovedSessionRecord, OrderRecord, SNAPSHOT_VERSION, SessionNumbersRecord, SessionRecord,
+    TradeRecord, UseRecord,
 };
-use crate::accounts::{Account, Cash, Currency, Holding, HoldingRow, Participant};
 use crate::exchange::Exchange;
 use crate::orders::LadderKind;
 use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder, Evicted, FilledAmount, UsedClOrdId};
 use crate::sessions::disconnects::CancelOnDisconnectState;
 use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
 use book::Slot;
+use collections::sections::write_section;
+use ledger::Section;
 use std::io::{self, Write};
-use wire::command::{Permission, Verification};
 use wire::event::OrderStatus;
 use wire::extension::LastReport;
-use wire::{AccountId, Digest, Incarnation, InstrumentId, Nanos, NodeId, ParticipantId, SessionId};
+use wire::{Digest, Incarnation, InstrumentId, Nanos, NodeId, SessionId};
 use zerocopy::IntoBytes;
 
 /// The details of a closed order. Returns `None` for other ClOrdIDs, and for orders restored from snapshot
@@ -56,7 +55,7 @@ impl Exchange {
             5
         } else if self.disconnects.iter().any(|state| *state != CancelOnDisconnectState::default()) {
             4
-        } else if !self.accounts.is_unrestricted() {
+        } else if !self.ledger.accounts.is_unrestricted() {
             3
         } else if self.sessions.iter().any(|session| session.told.is_some()) {
             2
@@ -132,7 +131,7 @@ impl Exchange {
             before_today: self.trades.before_today,
         };
         to.write_all(head.as_bytes())?;
-        self.write_accounts(to)?;
+        self.ledger.write(Section::Accounts, to)?;
         self.write_instruments(to)?;
         self.write_sessions(to)?;
         if version >= 11 {
@@ -144,7 +143,7 @@ impl Exchange {
             self.write_delivery_states(to)?;
         }
         if version >= 3 {
-            self.write_permissions(to)?;
+            self.ledger.write(Section::Permissions, to)?;
         }
         if version >= 4 {
             self.write_disconnects(to)?;
@@ -160,18 +159,18 @@ impl Exchange {
         }
         if version >= 8 {
             self.write_evicted(to)?;
-            self.write_ledger(to)?;
+            self.ledger.write(Section::Transfers, to)?;
         }
         if version >= 9 {
             self.write_moved_sessions(to)?;
-            self.write_sent_money(to)?;
+            self.ledger.write(Section::SentMoney, to)?;
         }
         if version >= 10 {
-            self.write_moved_accounts(to)?;
+            self.ledger.write(Section::MovedAccounts, to)?;
         }
         if version >= 11 {
             self.write_rules_6(to)?;
-            self.write_ledger_settings(to)?;
+            self.ledger.write(Section::Settings, to)?;
             self.write_markets(to)?;
         }
         if version >= 12 {
@@ -210,48 +209,8 @@ impl Exchange {
         write_section(to, lost.map(|order| LostIdRecord { order: order.id() }))
     }
 
-    fn write_accounts(&self, to: &mut dyn Write) -> io::Result<()> {
-        let accounts = &self.accounts;
-        write_section(
-            to,
-            accounts.currencies().map(|(currency, found)| {
-                let Currency { decimals, code, moved, collected } = *found;
-                CurrencyRecord { currency, decimals, code, moved, collected }
-            }),
-        )?;
-        let participants = (0..).map(ParticipantId).zip(accounts.participants.iter());
-        write_section(
-            to,
-            participants.filter_map(|(participant, found)| {
-                found.map(|Participant { trading, .. }| ParticipantRecord { participant, trading })
-            }),
-        )?;
-        let all = (0..).map(AccountId).zip(accounts.accounts.iter());
-        write_section(
-            to,
-            all.filter_map(|(account, found)| {
-                found.map(|Account { participant, limits, .. }| AccountRecord {
-                    account,
-                    participant,
-                    limits,
-                })
-            }),
-        )?;
-        write_section(
-            to,
-            accounts.cash_balances().filter(|(_, _, cash)| *cash != Cash::default()).map(
-                |(account, currency, Cash { available, withheld })| CashRecord {
-                    account,
-                    currency,
-                    available,
-                    withheld,
-                },
-            ),
-        )
-    }
-
     fn write_instruments(&self, to: &mut dyn Write) -> io::Result<()> {
-        let accounts = &self.accounts;
+        let accounts = &self.ledger.accounts;
         write_section(
             to,
             self.instruments.iter().map(|found| InstrumentRecord {
@@ -261,24 +220,7 @@ impl Exchange {
                 shares: accounts.shares(found.market.id),
             }),
         )?;
-        write_section(
-            to,
-            accounts.rows.iter().map(|row| {
-                let Holding { position, open_buys, open_sells, day_volume, open_orders } = row.holding;
-                let own_limits = accounts.own_limits(row);
-                HoldingRecord {
-                    account: row.account,
-                    instrument: row.instrument,
-                    position,
-                    open_buys,
-                    open_sells,
-                    day_volume,
-                    open_orders,
-                    own_limits: own_limits.is_some().into(),
-                    limits: own_limits.copied().unwrap_or_default(),
-                }
-            }),
-        )
+        self.ledger.write(Section::Holdings, to)
     }
 
     fn write_sessions(&self, to: &mut dyn Write) -> io::Result<()> {
@@ -359,31 +301,6 @@ impl Exchange {
                 told_by: kept.buyer.told_by,
             }),
         )
-    }
-
-    /// Writes the verifications and account-wide permissions that differ from the defaults, and all
-    /// per-instrument permissions.
-    fn write_permissions(&self, to: &mut dyn Write) -> io::Result<()> {
-        let accounts = &self.accounts;
-        let participants = (0..).map(ParticipantId).zip(accounts.participants.iter());
-        write_section(
-            to,
-            participants.filter_map(|(participant, found)| {
-                let verification = found.map(|found| found.verification)?;
-                (verification != Verification::Verified)
-                    .then_some(VerificationRecord { participant, verification })
-            }),
-        )?;
-        let of_all = (0..).map(AccountId).zip(accounts.accounts.iter()).filter_map(|(account, found)| {
-            let permission = found.map(|found| found.permission)?;
-            let instrument = InstrumentId::ALL;
-            (permission != Permission::Trade).then_some(PermissionRecord { account, instrument, permission })
-        });
-        let own = accounts.rows.iter().filter_map(|row| {
-            let HoldingRow { account, instrument, .. } = *row;
-            row.permission.map(|permission| PermissionRecord { account, instrument, permission })
-        });
-        write_section(to, of_all.chain(own))
     }
 
     /// All open orders: by instrument and ladder, in the order of their queues.

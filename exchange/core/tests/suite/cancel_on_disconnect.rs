@@ -1,5 +1,6 @@
 //! Cancel on disconnect.
 
+use Side::{Buy, Sell};
 use exchange::Exchange;
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support;
@@ -15,8 +16,6 @@ use wire::command::{
 use wire::event::{CancelReason, OrderStatus};
 use wire::extra::ResetTime;
 use wire::{Incarnation, Nanos, NodeId, OrderId, Price, SessionId};
-
-use Side::{Buy, Sell};
 
 const ELSEWHERE: NodeId = NodeId(11);
 

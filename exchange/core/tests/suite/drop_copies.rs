@@ -1,5 +1,6 @@
 //! Drop copies: a session receives the execution reports of others, each once and in order.
 
+use Side::{Buy, Sell};
 use exchange::Exchange;
 use test_exchange::support;
 use test_exchange::support::{
@@ -12,8 +13,6 @@ use wire::command::{
 };
 use wire::event::RejectReason;
 use wire::{AccountId, ClOrdId, Outbound, ParticipantId, ParticipantName, ReportSeq, SessionId, TradeId};
-
-use Side::{Buy, Sell};
 
 /// The session that receives copies.
 const CAROL: SessionId = SessionId(3);

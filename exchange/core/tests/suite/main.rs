@@ -17,7 +17,6 @@ mod no_allocation;
 mod quarantine;
 mod quotes;
 mod raised_limits;
-
 mod replica;
 mod rules_1;
 mod rules_accounts;

@@ -124,7 +124,7 @@ fn a_snapshot_keeps_the_limit() {
     let mut bytes = Vec::new();
     limited(|_| {}).replica.machine().snapshot(&mut bytes).unwrap();
     let restored = Exchange::new(LIMITS).unwrap().restore(&mut bytes.as_slice()).unwrap();
-    assert_eq!(restored.max_request_age(), LIMIT);
+    assert_eq!(restored.max_order_age(), LIMIT);
 }
 
 #[test]

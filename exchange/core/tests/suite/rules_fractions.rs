@@ -1,5 +1,6 @@
 //! Fractional quantities: what an order and a fill are worth, under rules 3.
 
+use Side::{Buy, Sell};
 use exchange::Exchange;
 use test_exchange::support::venue_under;
 use test_exchange::support::{
@@ -8,8 +9,6 @@ use test_exchange::support::{
 };
 use wire::command::{InstrumentTerms, MoveShares, NewOrder, RulesVersion, Side, Transfer};
 use wire::{CurrencyId, Qty, Rules};
-
-use Side::{Buy, Sell};
 
 fn rules(venue: &mut TestVenue, rules: u32) {
     assert_eq!(venue.run(&RulesVersion { rules: Rules(rules), reserved: [0; 4] }), ["RulesActivated"]);

@@ -17,9 +17,9 @@ use wire::command::{
 use wire::event::{self, OrderStatus, PublishingEngine, RejectReason, ResponseTo};
 use wire::frame::{self, Origin};
 use wire::{
-    AccountId, AnyCommand, AttachmentBuffer, Attachments, ClOrdId, Command, CommandBody, Epoch, Event, Frame,
-    Incarnation, InstrumentId, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, Price, Qty, Rules, SessionId,
-    SourceSeq, Symbol,
+    AccountId, AttachmentBuffer, Attachments, ClOrdId, CommandBody, Epoch, Event, Frame, Incarnation,
+    InstrumentId, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, Price, Qty, Rules, SessionId, SourceSeq,
+    Symbol,
 };
 
 pub const GATEWAY: NodeId = NodeId(10);

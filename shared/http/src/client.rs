@@ -8,6 +8,8 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The limits of each request.
@@ -163,8 +165,51 @@ impl HttpClient {
     }
 }
 
+/// Sends a GET request without TLS from a thread that has no async runtime, and returns the response's status and
+/// text. It reads no root certificates, which a container image may lack.
+///
+/// # Errors
+/// No complete response arrived within `timeout`.
+pub fn get_blocking(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, String), String> {
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(rustls::RootCertStore::empty())
+        .with_no_client_auth();
+    let limits = ClientLimits { connect_timeout: timeout, timeout, ..ClientLimits::default() };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| error.to_string())?;
+    let url = format!("http://{address}{path}");
+    let response =
+        runtime.block_on(HttpClient::trusting(tls, limits).send("GET", &url, &[], String::new()))?;
+    Ok((response.status, String::from_utf8_lossy(&response.body).into_owned()))
+}
+
 /// Formats an error with all its sources, because the outermost one says only that the request failed.
 fn describe(error: &(dyn std::error::Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{BufRead as _, BufReader, Write as _};
+
+    #[test]
+    fn a_blocking_request_returns_the_status_and_the_text_of_a_refusal() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            stream.write_all(b"HTTP/1.1 503 No\r\nContent-Length: 6\r\n\r\nbehind").unwrap();
+            head
+        });
+        assert_eq!(get_blocking(address, "/readyz", Duration::from_secs(60)), Ok((503, "behind".to_owned())));
+        assert_eq!(server.join().unwrap()[0], "GET /readyz HTTP/1.1");
+    }
 }

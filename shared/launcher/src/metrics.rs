@@ -1,27 +1,18 @@
 //! Scrapes and parses the nodes' Prometheus metrics.
 
-use anyhow::{Context, ensure};
+use anyhow::{anyhow, ensure};
 use cluster::Role;
 use node::Configuration;
 use std::fmt;
-use std::io::{Read, Write};
-use std::net::{SocketAddr, SocketAddrV4, TcpStream};
+use std::net::SocketAddrV4;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The status code and the body of a GET request.
 pub fn get(address: SocketAddrV4, path: &str) -> anyhow::Result<(u16, String)> {
-    let url = || format!("http://{address}{path}");
-    let mut stream = TcpStream::connect_timeout(&SocketAddr::V4(address), TIMEOUT).with_context(url)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")
-        .with_context(url)?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).with_context(url)?;
-    let (head, body) = response.split_once("\r\n\r\n").with_context(|| format!("{}: no answer", url()))?;
-    let code = head.split(' ').nth(1).and_then(|code| code.parse().ok());
-    Ok((code.with_context(|| format!("{}: no HTTP", url()))?, body.to_owned()))
+    http_common::client::get_blocking(address.into(), path, TIMEOUT)
+        .map_err(|error| anyhow!("http://{address}{path}: {error}"))
 }
 
 /// One sample in the Prometheus text format.

@@ -2,13 +2,12 @@
 
 use anyhow::Context;
 use app::{Agenda, NoAgenda};
-use cluster::Schema;
 use cluster_console::Application;
 use cluster_console::init::LayoutArgs;
 use cluster_console::up::Welcome;
 use engine_state::Replayer;
 use launcher::{Shape, Transport};
-use node::{Configuration, ConfigurationConflict, Started};
+use node::{Configuration, ConfigurationConflict, Dialect, Started};
 use sessions::{Service, ServiceFrontend, ServiceMachine, schema_of};
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
@@ -16,8 +15,8 @@ use std::path::{Path, PathBuf};
 pub(crate) struct Hosted<S>(pub(crate) PhantomData<fn() -> S>);
 
 impl<S: Service> Application for Hosted<S> {
-    fn schema(&self) -> &'static dyn Schema {
-        schema_of::<S>()
+    fn dialect(&self) -> Dialect {
+        Dialect::plain(schema_of::<S>())
     }
 
     fn agenda(&self, _: &Configuration) -> Box<dyn Agenda> {
@@ -55,7 +54,7 @@ impl<S: Service> Application for Hosted<S> {
     fn write_development(&self, path: &Path, data: &str) -> anyhow::Result<Configuration> {
         let layout =
             LayoutArgs { shape: Shape::Development, hosts: Vec::new(), transport: Transport::Multicast };
-        crate::init::write(self.schema(), &layout, data, path, None)
+        crate::init::write(self.dialect(), &layout, data, path, None)
     }
 
     fn welcome(&self, _: &Configuration, _: &Path) -> Option<Welcome> {

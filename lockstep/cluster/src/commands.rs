@@ -102,7 +102,7 @@ enum Command {
 pub fn main<S: Service>() -> ExitCode {
     run(&Hosted::<S>(PhantomData), |args| {
         let replayed = Replayed::<ServiceMachine<S>> {
-            schema: schema_of::<S>(),
+            dialect: node::Dialect::plain(schema_of::<S>()),
             config: |_| (),
             show_event: |event, out| {
                 Ok(writeln!(out, "{}", cluster::text::event_line(schema_of::<S>(), event.bytes()))?)
@@ -126,48 +126,48 @@ fn conclude_check(configuration: &node::Configuration) -> anyhow::Result<()> {
 fn run(application: &'static dyn Application, replay: fn(&ReplayArgs) -> anyhow::Result<()>) -> ExitCode {
     node::console_name::use_this_program();
     node::logs::to_stderr();
-    let schema = application.schema();
-    let version = format!("{} (Lockstep {})", schema.newest_rules(), env!("CARGO_PKG_VERSION"));
+    let dialect = application.dialect();
+    let version = format!("{} (Lockstep {})", dialect.schema.newest_rules(), env!("CARGO_PKG_VERSION"));
     let parser = Command::command().name(cluster_console::program_name()).version(&*version.leak());
     let parser = cluster_console::with_own_name(parser);
     let command = Command::from_arg_matches(&cluster_console::with_environment(parser).get_matches());
     let command = command.unwrap_or_else(|error| error.exit());
     let result = match &command {
-        Command::Init(args) => args.run(schema),
-        Command::Found(args) => args.run(schema, &mut stdout()),
-        Command::Certificates(args) => args.run(schema, &mut stdout()),
-        Command::AddHosts(args) => args.run(schema),
-        Command::RemoveHost(args) => args.run(schema),
-        Command::Check(args) => args.run(schema, conclude_check),
+        Command::Init(args) => args.run(dialect),
+        Command::Found(args) => args.run(dialect, &mut stdout()),
+        Command::Certificates(args) => args.run(dialect, &mut stdout()),
+        Command::AddHosts(args) => args.run(dialect),
+        Command::RemoveHost(args) => args.run(dialect),
+        Command::Check(args) => args.run(dialect, conclude_check),
         Command::Up(args) => args.run(application),
         Command::Node(args) => host::run(application, args),
-        Command::Client(command) => command.run(schema),
-        Command::Status(args) => args.run(schema),
-        Command::Events(args) => status::events(schema, args),
-        Command::Hops(args) => status::hops(schema, args),
+        Command::Client(command) => command.run(dialect),
+        Command::Status(args) => args.run(dialect),
+        Command::Events(args) => status::events(dialect, args),
+        Command::Hops(args) => status::hops(dialect, args),
         Command::Health(args) => health::health(args),
-        Command::NodeWork(command) => command.run(schema),
+        Command::NodeWork(command) => command.run(dialect),
         Command::Rules { version, args } => args.give(
-            schema,
+            dialect,
             &AdminCommand::of(&RulesVersion { rules: Rules((*version).into()), reserved: [0; 4] }),
         ),
-        Command::Activate(args) => args.give(schema, &operator::activation()),
+        Command::Activate(args) => args.give(dialect, &operator::activation()),
         Command::ResetTime(args) => {
-            args.give(schema, &AdminCommand::of_extra(&ResetTime { act: args.identity.act() }))
+            args.give(dialect, &AdminCommand::of_extra(&ResetTime { act: args.identity.act() }))
         }
-        Command::Snapshot(args) => loggers::snapshot(schema, args),
-        Command::Backup(args) => args.run(schema, &mut stdout()),
+        Command::Snapshot(args) => loggers::snapshot(dialect, args),
+        Command::Backup(args) => args.run(dialect, &mut stdout()),
         Command::Restore(args) => args.run(application, &mut stdout()),
-        Command::Recover(args) => recover::recover(schema, args),
-        Command::Open(args) => args.open(schema),
-        Command::Quarantine(args) => quarantine::quarantine(schema, args),
+        Command::Recover(args) => recover::recover(dialect, args),
+        Command::Open(args) => args.open(dialect),
+        Command::Quarantine(args) => quarantine::quarantine(dialect, args),
         Command::Replay(args) => replay(args),
-        Command::Log(tool) => tool.run(schema),
-        Command::Wal(args) => loggers::wal(schema, args),
-        Command::Disk(args) => disk::disk(schema, args),
-        Command::Credential(args) => credential::credential(schema, args),
+        Command::Log(tool) => tool.run(dialect.schema),
+        Command::Wal(args) => loggers::wal(dialect, args),
+        Command::Disk(args) => disk::disk(dialect, args),
+        Command::Credential(args) => credential::credential(dialect.schema, args),
         Command::Operator(args) => cluster_console::operator::make(args),
-        Command::Approve(args) => args.run(schema, operator::describe, operator::send),
+        Command::Approve(args) => args.run(dialect, operator::describe, operator::send),
     };
     cluster_console::exit(result, matches!(command, Command::Node(_)))
 }

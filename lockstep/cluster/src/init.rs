@@ -1,11 +1,10 @@
 //! The `init` command, which writes the configuration for a service's cluster.
 
-use cluster::Schema;
 use cluster_console::init::ports::PortChooser;
 use cluster_console::init::secure::{Secrets, SecureArgs};
 use cluster_console::init::{self, Layout, LayoutArgs, callers, count};
 use cluster_console::{credential, program_name};
-use node::Configuration;
+use node::{Configuration, Dialect};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -25,15 +24,15 @@ pub(crate) struct InitArgs {
 }
 
 impl InitArgs {
-    pub(crate) fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
+    pub(crate) fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
         let (secure, callers) = if self.callers.is_empty() {
             (self.secure.clone(), vec!["client".to_owned()])
         } else {
             (self.secure.required(), self.callers.clone())
         };
         let secrets =
-            secure.begin(&self.layout, &self.config, schema.name(), &callers::file(&self.config))?;
-        let configuration = write(schema, &self.layout, self.layout.data(), &self.config, secrets.as_ref())
+            secure.begin(&self.layout, &self.config, dialect.schema.name(), &callers::file(&self.config))?;
+        let configuration = write(dialect, &self.layout, self.layout.data(), &self.config, secrets.as_ref())
             .inspect_err(|_| secrets.iter().for_each(Secrets::discard))?;
         let (mut out, file, program) = (launcher::stdout(), self.config.display(), program_name());
         let processes = configuration.process_names();
@@ -54,7 +53,7 @@ impl InitArgs {
 }
 
 pub(crate) fn write(
-    schema: &'static dyn Schema,
+    dialect: Dialect,
     args: &LayoutArgs,
     data: &str,
     path: &Path,
@@ -62,9 +61,9 @@ pub(crate) fn write(
 ) -> anyhow::Result<Configuration> {
     let &LayoutArgs { shape, ref hosts, transport } = args;
     let layout =
-        Layout { application: schema.name(), shape, hosts, transport, data, secrets, web_keys: None };
+        Layout { application: dialect.schema.name(), shape, hosts, transport, data, secrets, web_keys: None };
     let text = init::text(layout, PortChooser::of(hosts))?;
-    let configuration = Configuration::parse_for(schema, path, &text)?;
+    let configuration = Configuration::parse_for(dialect, path, &text)?;
     init::create(path, &text)?;
     Ok(configuration)
 }

@@ -3,9 +3,9 @@
 use anyhow::{Context, ensure};
 use cluster::schema::{revision_of, service_activation};
 use cluster::text::{FormatWith, cluster_command, frame_line};
-use cluster::{AdminCommand, OperatorRequest, Schema, SignedInstruction};
+use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
 use cluster_console::operator::{ClusterArgs, Identity, InstructionClient};
-use node::Configuration;
+use node::{Configuration, Dialect};
 use std::io::Write;
 use wire::{Command, Nanos, Rules};
 
@@ -23,15 +23,15 @@ pub(crate) struct OperatorArgs {
 
 impl OperatorArgs {
     /// Opens the cluster if it is closed.
-    pub(crate) fn open(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        let closure = InstructionClient::open(schema, &self.target)?.show_closure(&mut launcher::stdout())?;
-        closure.map_or(Ok(()), |closure| self.give(schema, &closure.opening(self.identity.act())))
+    pub(crate) fn open(&self, dialect: Dialect) -> anyhow::Result<()> {
+        let closure = InstructionClient::open(dialect, &self.target)?.show_closure(&mut launcher::stdout())?;
+        closure.map_or(Ok(()), |closure| self.give(dialect, &closure.opening(self.identity.act())))
     }
 
-    pub(crate) fn give(&self, schema: &'static dyn Schema, command: &AdminCommand) -> anyhow::Result<()> {
-        let text = describe(command, &Configuration::load_for(schema, &self.target.config)?)?;
+    pub(crate) fn give(&self, dialect: Dialect, command: &AdminCommand) -> anyhow::Result<()> {
+        let text = describe(command, &Configuration::load_for(dialect, &self.target.config)?)?;
         self.identity.confirm(&format!("{text}\nSend it?"))?;
-        let mut client = InstructionClient::open(schema, &self.target)?;
+        let mut client = InstructionClient::open(dialect, &self.target)?;
         match self.identity.sign(&mut client.monitor, OperatorRequest::Command(command.clone()))? {
             Some(signed) => send(&mut client, command, &signed),
             None => Ok(()),

@@ -2,8 +2,7 @@
 
 use crate::Client;
 use crate::caller::CallerArgs;
-use cluster::Schema;
-use node::{Clock, Configuration};
+use node::{Clock, Configuration, Dialect};
 use secrets::GatewayAddress;
 use std::io::Write;
 use std::path::PathBuf;
@@ -24,8 +23,8 @@ pub(crate) struct Target {
 
 impl Target {
     /// Creates a client that tries the `nth` gateway first.
-    fn client(&self, schema: &'static dyn Schema, nth: usize) -> anyhow::Result<Client> {
-        let configuration = Configuration::load_for(schema, &self.config)?;
+    fn client(&self, dialect: Dialect, nth: usize) -> anyhow::Result<Client> {
+        let configuration = Configuration::load_for(dialect, &self.config)?;
         let credentials = self.identity.credentials(&configuration)?;
         let gateways = GatewayAddress::all(&configuration, credentials.is_some());
         anyhow::ensure!(!gateways.is_empty(), "no gateway uses [fix.tls]: give them clients_tls");
@@ -65,14 +64,14 @@ pub(crate) enum ClientCommand {
 }
 
 impl ClientCommand {
-    pub(crate) fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
+    pub(crate) fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
         let mut out = launcher::stdout();
         match self {
             Self::Request { words, target } => {
-                writeln!(out, "{}", printable(&target.client(schema, 0)?.request(words.join(" "))?))?;
+                writeln!(out, "{}", printable(&target.client(dialect, 0)?.request(words.join(" "))?))?;
             }
             Self::Follow { from, count, target } => {
-                let client = target.client(schema, 0)?;
+                let client = target.client(dialect, 0)?;
                 let subscription =
                     from.map_or_else(|| client.follow(), |from| Ok(client.follow_from(from)))?;
                 for publication in subscription.take(count.unwrap_or(usize::MAX)) {
@@ -80,7 +79,7 @@ impl ClientCommand {
                     writeln!(out, "{} {}", publication.number, printable(&publication.body))?;
                 }
             }
-            Self::Load(args) => args.run(schema, &mut out)?,
+            Self::Load(args) => args.run(dialect, &mut out)?,
         }
         Ok(())
     }
@@ -112,14 +111,14 @@ pub(crate) struct LoadArgs {
 }
 
 impl LoadArgs {
-    fn run(&self, schema: &'static dyn Schema, out: &mut dyn Write) -> anyhow::Result<()> {
+    fn run(&self, dialect: Dialect, out: &mut dyn Write) -> anyhow::Result<()> {
         let requests: &Vec<_> =
             &(0..10_000).map(|number| self.request.replace("{}", &number.to_string())).collect();
         let clock = Clock::start();
         let began = clock.now();
         let (replies, pause) = std::thread::scope(|scope| {
             let start = |nth: u8| {
-                scope.spawn(move || self.send(self.target.client(schema, nth.into())?, requests, clock))
+                scope.spawn(move || self.send(self.target.client(dialect, nth.into())?, requests, clock))
             };
             let threads: Vec<_> = (0..self.clients).map(start).collect();
             threads.into_iter().try_fold((0, Nanos(0)), |(all, longest), thread| {

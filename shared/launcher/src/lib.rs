@@ -19,13 +19,11 @@
 
 #![forbid(unsafe_code)]
 
-#[cfg(feature = "exchange")]
 mod api_keys;
 mod local_cluster;
 pub mod metrics;
 mod node_log;
 mod node_process;
-#[cfg(feature = "exchange")]
 mod plan;
 mod ports;
 mod run_directory;
@@ -34,12 +32,10 @@ mod shape;
 mod stdout;
 mod transport;
 
-#[cfg(feature = "exchange")]
 pub use api_keys::ApiKey;
 pub use local_cluster::{EndedNode, LocalCluster, binaries_beside_this_one};
 pub use node_log::log_of;
 pub use node_process::NodeProcess;
-#[cfg(feature = "exchange")]
 pub use plan::{Instrument, LocalPlan, token_of};
 pub use ports::Ports;
 pub use run_directory::RunDirectory;

@@ -241,7 +241,7 @@ impl LocalCluster {
 
     /// Starts a duplicate process for a node. `config` must give it a separate data directory.
     pub fn start_duplicate(&mut self, name: &str, config: &Path) -> anyhow::Result<()> {
-        let configuration = Configuration::load_for(self.configuration.schema(), config)?;
+        let configuration = Configuration::load_for(self.configuration.dialect(), config)?;
         let node = configuration.node(name)?.clone();
         let log = configuration.data_of(&node).join("node.log");
         let duplicate = self.spawn(&node, &binary_of(&self.binaries, node.role)?, config, &log)?;

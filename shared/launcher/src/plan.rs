@@ -447,6 +447,7 @@ impl LocalPlan {
 mod tests {
     use super::*;
     use bus::GroupTransport;
+    use exchange_config::ExchangeConfiguration as _;
     use node::Configuration;
 
     #[test]
@@ -463,9 +464,13 @@ mod tests {
         let text = plan.text().unwrap();
         let cluster = Configuration::parse(Path::new("cluster.toml"), &text).unwrap();
         assert_eq!(cluster.nodes.len(), 2 + 2 + 3 + 2 + 3 + 2 + 1 + 1 + 1);
-        assert_eq!(cluster.sessions.len(), 4 + 1);
-        let accounts: Vec<_> =
-            cluster.sessions.iter().filter_map(|session| cluster.account_of(session)).collect();
+        assert_eq!(cluster.venue().sessions.len(), 4 + 1);
+        let accounts: Vec<_> = cluster
+            .venue()
+            .sessions
+            .iter()
+            .filter_map(|session| cluster.venue().account_of(session))
+            .collect();
         assert_eq!(accounts.len(), 5, "every session has an account");
         assert_eq!(cluster.faults.drop, 50);
     }
@@ -508,7 +513,7 @@ mod tests {
         (plan.instruments[1].qty_decimals, plan.instruments[1].lot) = (4, 100);
         let text = plan.text().unwrap();
         let cluster = Configuration::parse(Path::new("cluster.toml"), &text).unwrap();
-        let terms = cluster.instruments[1];
+        let terms = cluster.venue().instruments[1];
         assert_eq!((terms.quantity_decimals(), { terms.lot }.0), (4, 100));
         assert_eq!(text.matches("{ symbol = \"BTC-USD\", qty = \"2.0000\" }").count(), 1, "{text}");
     }

@@ -2,7 +2,8 @@
 
 use crate::metrics::Metrics;
 use crate::{
-    Clock, Configuration, ConfigurationError, NodeEntry, Shutdown, disk, health, local_transport, logs,
+    Clock, Configuration, ConfigurationError, Dialect, NodeEntry, Shutdown, disk, health, local_transport,
+    logs,
 };
 use anyhow::Context;
 use cluster::Role;
@@ -12,12 +13,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
-#[cfg(feature = "exchange")]
-pub use crate::exchange::{start, version};
-
 /// `--config cluster.toml --node NAME`.
 #[derive(Clone, Debug, clap::Parser)]
-#[cfg_attr(feature = "exchange", command(version = version()))]
 #[command(name = program_name())]
 pub struct NodeArgs {
     /// The file that describes the cluster.
@@ -118,16 +115,12 @@ pub fn become_service() -> anyhow::Result<Shutdown> {
 }
 
 /// Reads the configuration, finds this node in it, and sets up logs, signals, the data directory and metrics.
-pub fn start_for(
-    schema: &'static dyn cluster::Schema,
-    args: &NodeArgs,
-    role: Role,
-) -> anyhow::Result<Started> {
+pub fn start_for(dialect: Dialect, args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
     logs::to_stderr();
     if args.with_parent {
         end_with_parent()?;
     }
-    let configuration = Configuration::load_for(schema, &args.config)?;
+    let configuration = Configuration::load_for(dialect, &args.config)?;
     let node = configuration.node(&args.node)?.clone();
     health::this_process().set_node(&node.name);
     if node.role != role {

@@ -5,14 +5,13 @@
 //! group only once per heartbeat interval. After several are missed, a sequencer has exited, or a later epoch is
 //! granted, the node wakes for every message, because their latency determines how quickly the failover completes.
 
-use crate::MulticastSender;
 use crate::clock::SystemClock;
 use crate::clock_monitor::ClockMonitor;
 use crate::exit_watch::ExitWatch;
 use crate::health::Health;
 use crate::link_monitor::LinkMonitor;
 use crate::standstill::Standstill;
-use crate::{Configuration, NodeEntry};
+use crate::{Configuration, MulticastSender, NodeEntry};
 use bus::{DatagramSocket, Socket};
 use cluster::control::ControlError;
 use cluster::fence::AnnouncedEpochs;

@@ -2,9 +2,9 @@
 
 use crate::files::{CHECK_INTERVAL, WatchedFiles};
 use anyhow::Context;
-use cluster::{OperatorPermission, Schema};
+use cluster::OperatorPermission;
 use node::configuration::{OperatorEntry, Operators};
-use node::{Configuration, NodeEntry, health};
+use node::{Configuration, Dialect, NodeEntry, health};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use wire::OperatorName;
@@ -39,8 +39,7 @@ pub enum OperatorChange {
 /// An operator's public key in hexadecimal digits.
 #[must_use]
 pub fn key_digits(operator: &OperatorEntry) -> String {
-    let digits = operator.key.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+    hex::encode(operator.key)
 }
 
 /// The operator's line in [`HAD_OPERATORS`].
@@ -67,13 +66,13 @@ impl LiveOperators {
     pub fn watch(configuration: &Configuration, node: &NodeEntry) -> anyhow::Result<Self> {
         let operators = Self::new(configuration, configuration.data_of(node).join(HAD_OPERATORS));
         let (shared, path) = (Arc::downgrade(&operators.0), configuration.path.clone());
-        let schema = configuration.schema();
+        let dialect = configuration.dialect();
         let mut changes = WatchedFiles::new(vec![path.clone()]);
         // A node that is restarted inside a running process may be given the configuration that the process
         // loaded at startup. That can still list operators who have since been removed, so reload now if the
         // file differs.
         if Operators::listed_in(&path).is_ok_and(|listed| listed != configuration.operators) {
-            operators.reload(schema, &path);
+            operators.reload(dialect, &path);
         }
         let reload_on_change = move || {
             let mut was_changed = false;
@@ -84,7 +83,7 @@ impl LiveOperators {
                 // be valid but lack `operators.two`, which would disable two-operator approval.
                 let is_changed = changes.have_changed();
                 if std::mem::replace(&mut was_changed, is_changed) && !is_changed {
-                    operators.reload(schema, &path);
+                    operators.reload(dialect, &path);
                 }
             }
         };
@@ -96,7 +95,7 @@ impl LiveOperators {
     }
 
     fn new(configuration: &Configuration, marker: PathBuf) -> Self {
-        let had_operators = marker.exists() && !configuration.extensions.admits_everyone;
+        let had_operators = marker.exists() && !configuration.admits_everyone;
         let current = in_force(configuration.operators.clone(), had_operators);
         if let Some(shortage) = current.shortage().filter(|_| configuration.operators.is_open()) {
             tracing::error!("{shortage}");
@@ -150,12 +149,12 @@ impl LiveOperators {
 
     /// Reloads the operators from the configuration file. If the file fails validation but its operators can
     /// still be parsed, rights that it omits are revoked, and no new rights are granted.
-    fn reload(&self, schema: &'static dyn Schema, path: &Path) {
-        let loaded = Configuration::load_for(schema, path);
+    fn reload(&self, dialect: Dialect, path: &Path) {
+        let loaded = Configuration::load_for(dialect, path);
         health::current().set_reload_failing("operators", loaded.is_err());
         match loaded {
             Ok(configuration) => {
-                self.replace(configuration.operators, configuration.extensions.admits_everyone);
+                self.replace(configuration.operators, configuration.admits_everyone);
             }
             Err(error) => match Operators::listed_in(path) {
                 Ok(listed) => {
@@ -210,6 +209,7 @@ fn common_rights(current: &Operators, listed: &Operators) -> Operators {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_config::ExchangeConfiguration as _;
 
     static HEALTH: health::Health = health::Health::new();
 
@@ -225,7 +225,7 @@ mod tests {
         let [anna, ben] = entries.each_ref().map(String::as_str);
         let cluster = include_str!("../../../deploy/examples/one-machine.toml");
         std::fs::write(&path, cluster).unwrap();
-        let schema = Configuration::load(&path).unwrap().schema();
+        let dialect = Configuration::load(&path).unwrap().dialect();
         let start =
             || LiveOperators::new(&Configuration::load(&path).unwrap(), directory.path().join(HAD_OPERATORS));
         let live = start();
@@ -233,7 +233,7 @@ mod tests {
         // The result is the number of operators, whether some are missing, and whether the file is invalid.
         let reload = |tables: &[&str]| {
             std::fs::write(&path, format!("{cluster}\n{}", tables.concat())).unwrap();
-            live.reload(schema, &path);
+            live.reload(dialect, &path);
             let read = live.current();
             assert!(!read.is_open() && read.two.contains(&OperatorPermission::Money), "{read:?}");
             (read.entries.len(), read.shortage().is_some(), HEALTH.is_reload_failing())
@@ -254,7 +254,7 @@ mod tests {
         const OPEN: &str = "[operators]\nopen = true\n";
         assert_eq!(reload(&[anna, OPEN]), (0, true, true), "the setting cannot wait for the last removal");
         std::fs::write(&path, format!("{cluster}\n{OPEN}")).unwrap();
-        live.reload(schema, &path);
+        live.reload(dialect, &path);
         assert!(live.current().is_open() && start().current().is_open());
     }
 }

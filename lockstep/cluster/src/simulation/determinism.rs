@@ -4,7 +4,7 @@ use app::{EventSink, Machine, Replica, RestoreError};
 use cluster::Schema;
 use cluster::text::{DIVERGENCE_HINT, FormatWith, command_line};
 use sessions::{Service, ServiceMachine, schema_of};
-use sim::history::{Verdict, broken};
+use simulator::history::{Verdict, broken};
 use std::rc::Rc;
 use wire::{Event, Frame, Position};
 

@@ -9,11 +9,11 @@ mod determinism;
 mod epilogue;
 mod readers;
 
-pub use sim::random::Random;
+pub use simulator::random::Random;
 
 use crate::{Error, Service};
 use clients::Clients;
-use sim::plan::{Plan, Subject};
+use simulator::plan::{Plan, Subject};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -142,7 +142,10 @@ impl<S: Service> Simulator<S> {
 
     /// Runs one seed.
     pub fn run(&self, seed: u64) -> Result<History, Failure> {
-        let subject = Subject { schema: sessions::schema_of::<S>(), sections: |_, _| String::new() };
+        let subject = Subject {
+            dialect: node::Dialect::plain(sessions::schema_of::<S>()),
+            sections: |_, _| String::new(),
+        };
         let plan = match seed % 8 {
             1 | 5 => Plan::shared_processes(subject, seed),
             2 => Plan { has_host_faults: true, ..Plan::ordinary(subject, seed) },
@@ -152,7 +155,7 @@ impl<S: Service> Simulator<S> {
         };
         let history = RefCell::default();
         let outcome =
-            sim::run_workload(plan, std::env::var_os(TRACE_VARIABLE).is_some(), |plan, _, random| {
+            simulator::run_workload(plan, std::env::var_os(TRACE_VARIABLE).is_some(), |plan, _, random| {
                 Clients::<S>::new(plan, random.fork(), &*self.requests, &self.callers, &history)
             });
         let history: History = history.into_inner();

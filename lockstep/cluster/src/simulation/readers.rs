@@ -4,7 +4,7 @@ use super::History;
 use authentication::{PasswordCheck, PasswordVerdict, PasswordVerifier};
 use frontend::ConnectionId;
 use sessions::client::{Error, Follower};
-use sim::history::{Verdict, broken};
+use simulator::history::{Verdict, broken};
 
 /// A publication in the committed log.
 #[derive(Debug)]

@@ -150,7 +150,6 @@ pub(super) struct NodeAddresses {
     pub(super) commands: Option<SocketAddrV4>,
     pub(super) listeners: Listeners,
     pub(super) publisher: super::PublisherSettings,
-    pub(super) admin: Option<SocketAddr>,
 }
 
 impl NodeAddresses {
@@ -169,9 +168,9 @@ impl NodeAddresses {
                 fix_tls: any("fix_tls", &raw.fix_tls)?,
                 http: any("http", &raw.http)?,
                 api: any("api", &raw.api)?,
+                admin: any("admin", &raw.admin)?,
                 metrics: any("metrics", &raw.metrics)?,
             },
-            admin: any("admin", &raw.admin)?,
             publisher: super::PublisherSettings {
                 feed_format: raw.feed_format.unwrap_or_default(),
                 market_fix: any("market_fix", &raw.market_fix)?,

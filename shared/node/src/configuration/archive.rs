@@ -26,6 +26,7 @@ pub(super) fn archive(source: &SourceFile<'_>, file: &File) -> Result<Archive, C
         directory: raw.directory.as_ref().map(|path| source.resolve(path)),
         feed: raw.feed.0,
         history: raw.history.0,
+        postings: raw.postings.0,
         reports: raw.reports.0,
     })
 }

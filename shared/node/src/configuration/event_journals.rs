@@ -42,7 +42,7 @@ impl Configuration {
     /// Whether `node` is a logger that keeps an event journal.
     #[must_use]
     pub fn keeps_events(&self, node: &NodeEntry) -> bool {
-        node.role == Role::Logger && !self.extensions.loggers_without_events.contains(&node.id)
+        node.role == Role::Logger && !self.loggers_without_events.contains(&node.id)
     }
 
     /// The loggers with a journal of events, in the order of the file.

@@ -31,6 +31,6 @@ impl Exceptions {
         if !path.exists() {
             return Ok(Self::default());
         }
-        source::parse(&path, &source::normalize(&source::load(&path)?))
+        source::read(&path)
     }
 }

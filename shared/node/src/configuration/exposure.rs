@@ -76,7 +76,7 @@ impl Configuration {
     #[must_use]
     pub fn concessions(&self, node: &NodeEntry) -> Vec<Concession> {
         let Exceptions { allow_unencrypted_logons, allow_unencrypted_api, allow_unauthenticated_nodes } =
-            self.extensions.exceptions;
+            self.exceptions;
         let exposed = self.exposed(node);
         let has = |service| exposed.iter().any(|listener| listener.service == service);
         let all = [
@@ -136,7 +136,7 @@ impl Configuration {
     }
 
     fn exposed<'a>(&self, node: &'a NodeEntry) -> Vec<Exposed<'a>> {
-        let publisher = self.publisher_settings(node);
+        let publisher = node.publisher;
         let multicast =
             self.uses_multicast().then(|| (self.interface_of(node), self.streams.control.port()).into());
         let all = [
@@ -148,7 +148,7 @@ impl Configuration {
             (Service::TlsLogons, node.listeners.fix_tls),
             (Service::TlsLogons, publisher.market_fix_tls),
             (Service::Api, node.listeners.api),
-            (Service::Admin, self.extensions.admin.get(&node.id).copied()),
+            (Service::Admin, node.listeners.admin),
         ];
         let bound = |(service, address): (Service, Option<SocketAddr>)| {
             Some(Exposed { node, service, address: self.listen_address(node, address?) })
@@ -163,7 +163,7 @@ impl Configuration {
     }
 
     fn lacks_key(&self, listener: &Exposed<'_>) -> Option<String> {
-        if self.network.key.is_some() || self.extensions.exceptions.allow_unauthenticated_nodes {
+        if self.network.key.is_some() || self.exceptions.allow_unauthenticated_nodes {
             return None;
         }
         let remedy = "run `(umask 027; openssl rand -hex 32 > cluster.key)`, copy that file to every host, and add \
@@ -218,7 +218,7 @@ impl Configuration {
         };
         let certificate =
             if self.fix.tls.is_some() { "" } else { "run `lockstep certificates`, add what it prints, and " };
-        (!self.extensions.exceptions.allow_unencrypted_logons).then(|| {
+        (!self.exceptions.allow_unencrypted_logons).then(|| {
             format!(
                 "{listener} without TLS, so passwords would cross the network in clear. To close that, {certificate}replace \
                  `{key}` by `{key}_tls` in each [[node]]. {}",
@@ -228,7 +228,7 @@ impl Configuration {
     }
 
     fn lacks_web_tls(&self, listener: &Exposed<'_>) -> Option<String> {
-        (self.web.tls.is_none() && !self.extensions.exceptions.allow_unencrypted_api).then(|| {
+        (self.web.tls.is_none() && !self.exceptions.allow_unencrypted_api).then(|| {
             format!(
                 "{listener} without [web.tls], so API keys would cross the network in clear. To close that, run \
                  `lockstep certificates`, and add what it prints. {}",
@@ -262,7 +262,7 @@ impl Configuration {
             ));
         }
         let remote = listeners.into_iter().find(|address| !address.ip().to_canonical().is_loopback())?;
-        (!self.extensions.exceptions.allow_unencrypted_logons).then(|| {
+        (!self.exceptions.allow_unencrypted_logons).then(|| {
             format!(
                 "{} logs on at {remote} without web.gateway_ca, so its tokens would cross the network in clear. To close that, {remedy}. {}",
                 web.name,

@@ -63,7 +63,7 @@ impl Configuration {
     /// One of a node's IP addresses as written in the file: a name, or that address.
     #[must_use]
     pub fn host_at(&self, node: &NodeEntry, host: IpAddr) -> String {
-        self.extensions.host_names.names.get(&(node.id, host)).cloned().unwrap_or_else(|| host.to_string())
+        self.host_names.names.get(&(node.id, host)).cloned().unwrap_or_else(|| host.to_string())
     }
 
     /// The destination to use when sending to one of a node's addresses. Inside a node process, a host that
@@ -71,7 +71,7 @@ impl Configuration {
     #[must_use]
     pub fn route(&self, node: &NodeEntry, address: impl Into<SocketAddr>) -> SocketAddr {
         let address = address.into();
-        match self.extensions.host_names.names.get(&(node.id, address.ip())) {
+        match self.host_names.names.get(&(node.id, address.ip())) {
             Some(name) if address.is_ipv4() && IS_FOLLOWING.load(Ordering::Relaxed) => {
                 (names::alias(name), address.port()).into()
             }
@@ -83,7 +83,7 @@ impl Configuration {
     /// the file was loaded.
     #[must_use]
     pub fn unresolved_names(&self, nodes: &[&NodeEntry]) -> Vec<String> {
-        let HostNames { found, names } = &self.extensions.host_names;
+        let HostNames { found, names } = &self.host_names;
         let used = names.iter().filter(|((id, _), _)| nodes.iter().any(|node| node.id == *id));
         let used: BTreeSet<_> = used.map(|(_, name)| name).collect();
         let remedy = "correct the name, /etc/hosts or the name server, or write the number";
@@ -106,7 +106,7 @@ impl Configuration {
         for reason in self.unresolved_names(&self.nodes.iter().collect::<Vec<_>>()) {
             tracing::warn!("{reason}. It is looked up again while this process runs");
         }
-        let found = &self.extensions.host_names.found;
+        let found = &self.host_names.found;
         if found.is_empty() {
             return Ok(());
         }

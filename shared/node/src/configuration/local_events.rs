@@ -16,7 +16,7 @@ impl Configuration {
 
     /// The engine that serves the process of `node` with its events, once the rules allow it.
     fn local_engine(&self, node: &NodeEntry) -> Option<&NodeEntry> {
-        self.engine_beside_readers(node).filter(|_| self.extensions.local_events)
+        self.engine_beside_readers(node).filter(|_| self.local_events)
     }
 
     /// Whether `node` is an engine that serves its process, and multicasts its events only on request.
@@ -50,7 +50,7 @@ impl Configuration {
     #[must_use]
     pub fn local_events_warning(&self) -> Option<&'static str> {
         let would_profit = self.nodes.iter().any(|node| self.engine_beside_readers(node).is_some());
-        (would_profit && !self.extensions.local_events).then_some(
+        (would_profit && !self.local_events).then_some(
             "engines multicast every event, although gateways or loggers share their processes: set cluster.local_events = true for \
              more throughput, once no node runs release 0.5.0 or earlier and no program of your own listens to streams.events",
         )

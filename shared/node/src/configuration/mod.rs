@@ -6,12 +6,13 @@
 //!   validate    the rules; those of nodes, network, operators, ... have files of their own
 //! ```
 //!
-//! The tables that only an exchange has are in the crate's `exchange` module.
+//! An application reads its own tables from the same file; see [`Dialect`].
 //!
 //! Every error names the file, the line, the reason and, where there is one, the remedy.
 
 mod address;
 mod archive;
+mod dialect;
 mod event_journals;
 mod exceptions;
 mod exposure;
@@ -22,45 +23,37 @@ mod nodes;
 mod operators;
 mod processes;
 mod publishers;
-#[cfg_attr(
-    not(feature = "exchange"),
-    allow(dead_code, reason = "the limits and hours of sessions are the exchange's")
-)]
-pub(crate) mod raw;
+mod raw;
 mod reachability;
 mod reports;
-pub(crate) mod source;
+mod section;
+mod source;
 mod validate;
 mod web;
 
 use crate::duty_cycle::IdleStrategy;
+use crate::listener::Proxies;
 use crate::process::ThreadConfig;
 use bus::GroupTransport;
 use cluster::{EngineMode, Role, Schema};
 use seal::{Key, Peer};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use wire::{Nanos, NodeId};
 
-#[cfg(feature = "exchange")]
-pub use crate::exchange::{
-    comparison::{Addition, Comparison, Contradiction, Entry},
-    definitions::Definitions,
-    market::{
-        AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry,
-        PermissionEntry, SessionEntry, SessionLimits, ShareDeposit,
-    },
-};
+pub use dialect::{ApplicationSettings, Dialect};
 pub use exceptions::Exceptions;
 pub use exposure::Concession;
 pub use operators::{KEY_LEN, OperatorEntry, Operators};
 pub use processes::ProcessEntry;
 pub use publishers::{FeedFormat, PublisherSettings};
 pub use reports::{Destination, Reports};
+pub use source::{SourceFile, ascii};
 pub use validate::{COMP_ID_RULE, is_comp_id};
-pub use web::{GatewayTls, PaymentService, Web};
+pub use web::{GatewayTls, Web};
 
 /// Why a configuration was rejected.
 #[derive(Debug, thiserror::Error)]
@@ -126,6 +119,11 @@ pub struct Configuration {
     pub tag: [u8; 3],
     /// The root data directory. Each node has a subdirectory in it.
     pub data: PathBuf,
+    /// Whether gateways ask for compact events.
+    pub compact_events: bool,
+    /// Whether engines give their events to the gateways and loggers of their own process, and multicast them
+    /// only on request.
+    pub local_events: bool,
     /// Options of the sockets.
     pub network: Network,
     /// The multicast groups.
@@ -140,50 +138,40 @@ pub struct Configuration {
     pub snapshot: Snapshot,
     /// What nodes archive, and where.
     pub archive: Archive,
-    /// The FIX acceptor.
+    /// The backups that the leading supervisor takes, if `[backup]` sets a destination.
+    pub backup: Option<BackupSchedule>,
+    /// How gateways accept their clients.
     pub fix: Fix,
-    /// The gateways' index of used client order ids.
-    pub ids: Ids,
     /// Where and how often reporters write reports.
     pub reports: Reports,
-    /// The limits of web nodes.
+    /// How the connections of web nodes are protected.
     pub web: Web,
     /// Whether standby engines publish events.
     pub standby: Standby,
     /// What gateways do while two engines have diverged.
     pub divergence: Divergence,
-    /// The engine's limits.
-    pub engine: EngineLimits,
     /// Faults that are injected for tests.
     pub faults: Faults,
     /// The other site that the log is shipped to.
     pub relay: Option<Relay>,
-    /// The trading calendar. Without one, operators open and close the exchange.
-    #[cfg(feature = "exchange")]
-    pub calendar: Option<::calendar::TradingCalendar>,
     /// Who may operate the running cluster.
     pub operators: Operators,
+    /// `operators.open`: whether anyone may give commands although the cluster once had operators.
+    pub admits_everyone: bool,
+    /// The protections that the operator has given up.
+    pub exceptions: Exceptions,
     /// The nodes, in the order of the file.
     pub nodes: Vec<NodeEntry>,
     /// The processes that host several nodes.
     pub processes: Vec<ProcessEntry>,
-    /// The currencies that a new exchange begins with.
-    #[cfg(feature = "exchange")]
-    pub currencies: Vec<CurrencyEntry>,
-    /// The participants that a new exchange begins with.
-    #[cfg(feature = "exchange")]
-    pub participants: Vec<ParticipantEntry>,
-    /// The accounts that a new exchange begins with.
-    #[cfg(feature = "exchange")]
-    pub accounts: Vec<AccountEntry>,
-    /// The sessions that may log on.
-    #[cfg(feature = "exchange")]
-    pub sessions: Vec<SessionEntry>,
-    /// The instruments that a new exchange begins with.
-    #[cfg(feature = "exchange")]
-    pub instruments: Vec<wire::terms::InstrumentTerms>,
-    /// Settings added after this struct was released, kept separately for API compatibility.
-    pub extensions: Extensions,
+    /// The processes configured with `nodes` instead of `threads`, whose thread layout is chosen
+    /// automatically.
+    processes_with_any_threads: Vec<String>,
+    loggers_without_events: BTreeSet<NodeId>,
+    host_names: host_names::HostNames,
+    reachability: reachability::Reachability,
+    dialect: Dialect,
+    application: Arc<dyn ApplicationSettings>,
 }
 
 /// The backups that the leading supervisor takes.
@@ -193,71 +181,6 @@ pub struct BackupSchedule {
     pub to: String,
     /// The interval between backups.
     pub every: Nanos,
-}
-
-/// Settings added after the other configuration types were released. The struct is non-exhaustive, so adding
-/// a field is not a breaking change.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Extensions {
-    /// `log.scrub_rate`: the bytes per second at which a logger rereads its files to detect corruption. 0
-    /// disables scrubbing.
-    pub scrub_rate: u64,
-    /// The processes configured with `nodes` instead of `threads`, whose thread layout is chosen
-    /// automatically.
-    pub processes_with_any_threads: Vec<String>,
-    /// `cluster.compact_events`: whether gateways ask for compact events.
-    pub compact_events: bool,
-    /// `cluster.local_events`: whether engines give their events to the gateways and loggers of their own
-    /// process, and multicast them only on request.
-    pub local_events: bool,
-    /// `timing.max_order_age`: how long an order may take from its arrival at a gateway until it is
-    /// sequenced.
-    pub max_order_age: Nanos,
-    /// The protections that the operator has given up.
-    pub exceptions: Exceptions,
-    /// `operators.open`: whether anyone may give commands although the cluster once had operators.
-    pub admits_everyone: bool,
-    /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures
-    /// them.
-    #[cfg(feature = "exchange")]
-    pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
-    /// Each participant's default self-trade prevention mode, for orders that specify none.
-    #[cfg(feature = "exchange")]
-    pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
-    /// `customers.self_trade`: the default self-trade prevention of customers when the exchange is founded.
-    #[cfg(feature = "exchange")]
-    pub customer_self_trade: Option<wire::terms::SelfTrade>,
-    /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
-    #[cfg(feature = "exchange")]
-    pub markets: BTreeMap<wire::InstrumentId, wire::market::MarketTerms>,
-    /// The limits and schedule for sessions that operators create at run time, taken from `[fix]`.
-    #[cfg(feature = "exchange")]
-    pub created_sessions: (SessionLimits, ::calendar::SessionSchedule),
-    /// The address of each web node's admin listener.
-    pub admin: BTreeMap<NodeId, SocketAddr>,
-    /// The payment service through which customers deposit and withdraw.
-    pub payments: Option<PaymentService>,
-    /// `web.webhooks`: the file that lists the webhook receivers for ledger postings, with their secrets.
-    pub webhooks: Option<PathBuf>,
-    /// The `[backup]` section, if it sets a destination.
-    pub backup: Option<BackupSchedule>,
-    /// `fix.proxies`: the trusted load balancers in front of gateways.
-    pub fix_proxies: crate::listener::Proxies,
-    /// `web.proxies`: the trusted load balancers in front of web nodes.
-    pub web_proxies: crate::listener::Proxies,
-    /// `web.max_customer_rate`: the maximum requests per second across all of a customer's API keys. A
-    /// per-key limit is not enough, because customers can create their own keys.
-    pub max_customer_rate: u32,
-    /// `web.threads`: how many threads a web node uses for orders and transfers.
-    pub web_threads: Option<usize>,
-    /// `archive.postings`: how long a web node retains ledger postings. `None` means forever.
-    pub kept_postings: Option<Nanos>,
-    schema: &'static dyn Schema,
-    host_names: host_names::HostNames,
-    loggers_without_events: std::collections::BTreeSet<NodeId>,
-    publishers: BTreeMap<NodeId, PublisherSettings>,
-    reachability: reachability::Reachability,
 }
 
 /// Options of every socket.
@@ -328,6 +251,8 @@ pub struct Timing {
     pub grant: Nanos,
     /// The supervisors' minimum Raft election timeout.
     pub election: Nanos,
+    /// How long a request may take from its arrival at a gateway until it is sequenced.
+    pub max_order_age: Nanos,
 }
 
 impl Timing {
@@ -368,6 +293,8 @@ pub struct Log {
     pub sync_every: Nanos,
     /// Which segments a logger keeps in its log directory.
     pub retain: Retain,
+    /// The bytes per second at which a node rereads its files to detect corruption. 0 disables scrubbing.
+    pub scrub_rate: u64,
 }
 
 /// Which log segments a logger keeps in its log directory. The others are archived, never deleted.
@@ -404,6 +331,8 @@ pub struct Archive {
     pub feed: Option<Nanos>,
     /// How long a web node keeps its history on its local disk. `None` means forever.
     pub history: Option<Nanos>,
+    /// How long a web node keeps ledger postings. `None` means forever.
+    pub postings: Option<Nanos>,
     /// How long a reporter keeps reports in its directory. `None` means forever.
     pub reports: Option<Nanos>,
 }
@@ -420,7 +349,7 @@ pub enum Durability {
     Synced,
 }
 
-/// The FIX acceptor.
+/// How gateways accept their clients, in any protocol.
 #[derive(Clone, Debug)]
 pub struct Fix {
     /// The exchange's CompID: clients' TargetCompID (56).
@@ -431,8 +360,6 @@ pub struct Fix {
     pub heartbeat_max: Nanos,
     /// How long a connection may stay without a logon.
     pub logon_timeout: Nanos,
-    /// Whether every Logon resets both sequence numbers to 1. A session's schedule can override this.
-    pub reset_on_logon: bool,
     /// The maximum number of messages per session that are kept in memory for resends.
     pub resend_messages: usize,
     /// The maximum total size of the messages kept for resends, in bytes.
@@ -441,6 +368,8 @@ pub struct Fix {
     pub max_connections: usize,
     /// The maximum number of concurrent connections from one address. `None` means no per-address limit.
     pub max_per_address: Option<usize>,
+    /// The trusted load balancers in front of gateways.
+    pub proxies: Proxies,
     /// The maximum number of concurrent unauthenticated connections.
     pub max_strangers: usize,
     /// The maximum size of a Logon, in bytes.
@@ -458,14 +387,6 @@ pub struct Fix {
     pub tls: Option<Tls>,
     /// The file with the hashes of the clients' passwords. Without it, clients need no password.
     pub credentials: Option<PathBuf>,
-}
-
-/// The index of used client order ids that each gateway keeps on its disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ids {
-    /// The memory budget, in bytes, for the in-memory filters that let most lookups avoid reading the index
-    /// files.
-    pub memory: usize,
 }
 
 /// The PEM files for TLS.
@@ -500,33 +421,6 @@ pub enum Divergence {
     Halt,
     /// Keep trading, using the hot engine's events.
     Follow,
-}
-
-/// The initial capacity limits of the exchange. They determine which commands are rejected. Since rules
-/// version 4 they are recorded in the log, where operators can raise them.
-#[derive(Clone, Copy, Debug)]
-pub struct EngineLimits {
-    /// The exclusive upper bound on instrument ids.
-    pub instruments: u32,
-    /// The exclusive upper bound on session ids.
-    pub sessions: u32,
-    /// Orders that can rest at the same time, over all books.
-    pub resting_orders: u32,
-    /// The number of price levels to preallocate across all books. This is only a sizing hint and never
-    /// causes a rejection.
-    pub levels: u32,
-    /// The number of client order ids that an engine remembers, across all sessions.
-    pub names: u32,
-    /// The exclusive upper bound on participant ids.
-    pub participants: u32,
-    /// The exclusive upper bound on account ids.
-    pub accounts: u32,
-    /// The exclusive upper bound on currency ids.
-    pub currencies: u32,
-    /// The maximum number of positions (pairs of account and instrument).
-    pub holdings: u32,
-    /// The number of recent trades retained so that they can be busted or corrected.
-    pub trades: u32,
 }
 
 /// Faults that are injected into receivers, in thousandths of the datagrams.
@@ -568,6 +462,8 @@ pub struct Listeners {
     pub http: Option<SocketAddr>,
     /// A web node's listener for clients with an API key.
     pub api: Option<SocketAddr>,
+    /// A web node's listener for operators.
+    pub admin: Option<SocketAddr>,
     /// Metrics over HTTP.
     pub metrics: Option<SocketAddr>,
 }
@@ -602,6 +498,8 @@ pub struct NodeEntry {
     pub depth: Option<SocketAddrV4>,
     /// Levels of each side in the price-level feed.
     pub levels: usize,
+    /// A publisher's other settings; the defaults for any other node.
+    pub publisher: PublisherSettings,
     /// Where a web node serves the public market data.
     pub http: Option<SocketAddrV4>,
     /// Where a web node serves clients with an API key.
@@ -638,25 +536,31 @@ impl NodeEntry {
 }
 
 impl Configuration {
-    /// Reads and validates the configuration file of a cluster whose application has the given schema.
-    pub fn load_for(schema: &'static dyn Schema, path: &Path) -> Result<Self, ConfigurationError> {
-        Self::parse_for(schema, path, &source::load(path)?)
+    /// Reads and validates the configuration file of a cluster that runs the application with this dialect.
+    pub fn load_for(dialect: Dialect, path: &Path) -> Result<Self, ConfigurationError> {
+        Self::parse_for(dialect, path, &source::load(path)?)
     }
 
     /// Like `load_for`, but parses a string. `path` appears in errors, and relative paths are resolved
     /// against its directory.
-    pub fn parse_for(
-        schema: &'static dyn Schema,
-        path: &Path,
-        text: &str,
-    ) -> Result<Self, ConfigurationError> {
-        validate::configuration(schema, path, &source::normalize(text))
+    pub fn parse_for(dialect: Dialect, path: &Path, text: &str) -> Result<Self, ConfigurationError> {
+        let text = source::normalize(text);
+        let source = SourceFile::parse(path, &text)?;
+        let mut configuration = validate::configuration(dialect, &source)?;
+        (dialect.complete)(&source, &mut configuration)?;
+        Ok(configuration)
+    }
+
+    /// The dialect in which the file was read.
+    #[must_use]
+    pub fn dialect(&self) -> Dialect {
+        self.dialect
     }
 
     /// The schema of the cluster's application.
     #[must_use]
     pub fn schema(&self) -> &'static dyn Schema {
-        self.extensions.schema
+        self.dialect.schema
     }
 
     /// Looks up a node by name.

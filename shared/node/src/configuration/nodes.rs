@@ -10,7 +10,6 @@ use crate::duty_cycle::IdleStrategy;
 use crate::process::MAX_PRIORITY;
 use cluster::gateway_instance::NODE_LIMIT;
 use cluster::{EngineMode, Role};
-use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
 use toml::Spanned;
 use wire::NodeId;
@@ -22,24 +21,15 @@ const MAX_SUPERVISORS: usize = 5;
 const DEFAULT_LEVELS: u8 = 5;
 const MAX_LEVELS: u8 = 100;
 
-/// The validated nodes, plus the per-node settings that [`NodeEntry`] does not hold.
-pub(super) struct Nodes {
-    pub(super) nodes: Vec<NodeEntry>,
-    pub(super) host_names: HostNames,
-    pub(super) publishers: BTreeMap<NodeId, PublisherSettings>,
-    pub(super) admin: BTreeMap<NodeId, SocketAddr>,
-}
-
 /// Validates all `[[node]]` entries.
-pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, ConfigurationError> {
+pub(super) fn nodes(
+    source: &SourceFile<'_>,
+    file: &File,
+) -> Result<(Vec<NodeEntry>, HostNames), ConfigurationError> {
     let mut nodes: Vec<NodeEntry> = Vec::new();
     let mut names = HostNames::default();
-    let mut publishers = BTreeMap::new();
     for entry in &file.node {
-        let (node, settings) = node(source, entry, file, &mut names)?;
-        if node.role == Role::Publisher {
-            publishers.insert(node.id, settings);
-        }
+        let node = node(source, entry, file, &mut names)?;
         check_groups(source, entry, &file.streams)?;
         for other in &nodes {
             let clash = if other.name == node.name {
@@ -52,7 +42,7 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, Confi
                 format!(
                     "nodes \"{one}\" and \"{other}\" publish in the same group {group}: each needs its own"
                 )
-            } else if let Some(address) = shared_address(other, &node, &publishers) {
+            } else if let Some(address) = shared_address(other, &node) {
                 format!("nodes \"{}\" and \"{}\" have the same address {address}", other.name, node.name)
             } else if node.keys.is_some() && node.keys == other.keys {
                 format!(
@@ -74,17 +64,12 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, Confi
             source.error_near("mode", format!("exactly one engine must have mode = \"hot\", not {hot}"))
         );
     }
-    let mut admin = BTreeMap::new();
     for (entry, node) in file.node.iter().zip(&nodes) {
-        let Some(address) = names.addresses_of(entry.get_ref()).ok().and_then(|found| found.admin) else {
-            continue;
-        };
-        if let Some(reason) = web::admin_error(node, address, file) {
+        if let Some(reason) = web::admin_error(&node.listeners, file) {
             return Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
         }
-        admin.insert(node.id, address);
     }
-    Ok(Nodes { nodes, host_names: names, publishers, admin })
+    Ok((nodes, names))
 }
 
 /// In a multi-host cluster, rejects a host name that resolves to a loopback address here. The other hosts
@@ -136,17 +121,13 @@ fn check_groups(
 }
 
 /// Finds an address that both nodes would bind. Using the same port for UDP and TCP is not a conflict.
-fn shared_address(
-    one: &NodeEntry,
-    other: &NodeEntry,
-    publishers: &BTreeMap<NodeId, PublisherSettings>,
-) -> Option<SocketAddr> {
+fn shared_address(one: &NodeEntry, other: &NodeEntry) -> Option<SocketAddr> {
     let udp = |node: &NodeEntry| {
         [(node.role != Role::Supervisor).then_some(node.address), node.commands]
             .map(|address| address.map(SocketAddr::V4))
     };
     let tcp = |node: &NodeEntry| {
-        let mut addresses = tcp_addresses(node, publishers.get(&node.id).copied().unwrap_or_default());
+        let mut addresses = tcp_addresses(node);
         // For the metrics and market data listeners, a wildcard address such as `0.0.0.0:9464` is not a
         // conflict, since nodes on different hosts can each bind it.
         for address in &mut addresses[FIRST_LISTENER_INDEX..] {
@@ -164,9 +145,9 @@ fn shared_address(
 const FIRST_LISTENER_INDEX: usize = 5;
 
 /// All addresses at which a node must accept connections.
-fn tcp_addresses(node: &NodeEntry, publisher: PublisherSettings) -> [Option<SocketAddr>; 8] {
+fn tcp_addresses(node: &NodeEntry) -> [Option<SocketAddr>; 8] {
     let Listeners { fix, fix_tls, http, api, metrics, .. } = node.listeners;
-    let PublisherSettings { market_fix, market_fix_tls, .. } = publisher;
+    let PublisherSettings { market_fix, market_fix_tls, .. } = node.publisher;
     [tcp_address(node.role, node.address), fix, fix_tls, http, api, metrics, market_fix, market_fix_tls]
 }
 
@@ -179,7 +160,7 @@ impl Configuration {
     pub fn watched_sequencers(&self) -> impl Iterator<Item = &NodeEntry> {
         let has_several = self.nodes_of(Role::Sequencer).nth(1).is_some();
         let is_taken = |port| {
-            let taken = self.nodes.iter().flat_map(|node| tcp_addresses(node, self.publisher_settings(node)));
+            let taken = self.nodes.iter().flat_map(tcp_addresses);
             taken.flatten().any(|address| address.port() == port)
         };
         self.nodes_of(Role::Sequencer).filter(move |node| has_several && !is_taken(node.address.port()))
@@ -235,7 +216,7 @@ fn node(
     entry: &Spanned<raw::Node>,
     file: &File,
     names: &mut HostNames,
-) -> Result<(NodeEntry, PublisherSettings), ConfigurationError> {
+) -> Result<NodeEntry, ConfigurationError> {
     let raw = entry.get_ref();
     if let Some(reason) = name_error(&raw.name, "node") {
         return Err(source.error_at(entry, reason));
@@ -244,7 +225,7 @@ fn node(
     if raw.id == 0 || raw.id >= NODE_LIMIT {
         return reject(&format!("id must be between 1 and {}", NODE_LIMIT - 1));
     }
-    let NodeAddresses { address, commands, listeners, publisher, .. } = match names.addresses_of(raw) {
+    let NodeAddresses { address, commands, listeners, publisher } = match names.addresses_of(raw) {
         Ok(addresses) => addresses,
         Err(reason) => return reject(&reason),
     };
@@ -312,7 +293,7 @@ fn node(
              their own: add pin = [..], or configure idle = \"block\"",
         );
     }
-    let node = NodeEntry {
+    Ok(NodeEntry {
         name: raw.name.clone(),
         id: NodeId(raw.id),
         role: raw.role,
@@ -325,6 +306,7 @@ fn node(
         feed: raw.feed,
         depth: raw.depth,
         levels: raw.levels.unwrap_or(DEFAULT_LEVELS).into(),
+        publisher,
         http: ipv4_of(listeners.http),
         api: ipv4_of(listeners.api),
         keys: raw.keys.as_ref().map(|keys| source.resolve(keys)),
@@ -332,6 +314,5 @@ fn node(
         pin: raw.pin.clone(),
         idle,
         priority,
-    };
-    Ok((node, publisher))
+    })
 }

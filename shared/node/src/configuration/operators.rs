@@ -53,7 +53,7 @@ impl Operators {
     /// # Errors
     /// The file cannot be read or parsed.
     pub fn listed_in(path: &Path) -> Result<Self, ConfigurationError> {
-        let file: File = source::parse(path, &source::normalize(&source::load(path)?))?;
+        let file: File = source::read(path)?;
         let entries = file.operator.iter().filter_map(|listed| entry_of(listed.get_ref()).ok()).collect();
         Ok(Self { entries, two: file.operators.two })
     }
@@ -80,8 +80,8 @@ impl OperatorEntry {
 
 fn entry_of(raw: &raw::Operator) -> Result<OperatorEntry, String> {
     let name = ascii(&raw.name, OperatorName::new).map_err(|why| format!("the name {why}"))?;
-    let key = wire::hexadecimal(&raw.key)
-        .ok_or("key must be the 64 hexadecimal digits that `lockstep operator` printed")?;
+    let key = hex::FromHex::from_hex(&raw.key)
+        .map_err(|_| "key must be the 64 hexadecimal digits that `lockstep operator` printed")?;
     if raw.may.is_empty() {
         return Err("may must name at least one permission, or the operator can do nothing".to_owned());
     }

@@ -113,7 +113,7 @@ impl Configuration {
         let neighbours =
             self.nodes.iter().filter(is_neighbour).filter(|node| CORE_ROLES.contains(&node.role));
         let processes: BTreeSet<_> = neighbours.map(|node| self.process_name(node)).collect();
-        let is_free = self.extensions.processes_with_any_threads.contains(&process.name)
+        let is_free = self.processes_with_any_threads.contains(&process.name)
             && hosted.iter().all(|node| node.pin.is_empty() && node.idle == IdleStrategy::Block);
         if !is_free || cores / processes.len().max(1) < CORES_FOR_THREADS {
             return process.threads.clone();

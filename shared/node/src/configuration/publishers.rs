@@ -1,6 +1,6 @@
 //! Publisher settings other than the multicast groups: the feed format and market data over FIX.
 
-use super::{Configuration, NodeEntry, raw};
+use super::raw;
 use cluster::Role;
 use serde::Deserialize;
 use std::net::SocketAddr;
@@ -17,9 +17,8 @@ pub enum FeedFormat {
     Wide,
 }
 
-/// The settings of a publisher that [`NodeEntry`] does not have.
+/// A publisher's feed format and its listeners for FIX.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PublisherSettings {
     /// The format of its order-by-order feed.
     pub feed_format: FeedFormat,
@@ -27,14 +26,6 @@ pub struct PublisherSettings {
     pub market_fix: Option<SocketAddr>,
     /// Where the publisher serves market data over FIX with TLS.
     pub market_fix_tls: Option<SocketAddr>,
-}
-
-impl Configuration {
-    /// The settings of a publisher; the defaults for any other node.
-    #[must_use]
-    pub fn publisher_settings(&self, node: &NodeEntry) -> PublisherSettings {
-        self.extensions.publishers.get(&node.id).copied().unwrap_or_default()
-    }
 }
 
 impl PublisherSettings {

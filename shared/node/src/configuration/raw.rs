@@ -1,26 +1,30 @@
 //! The keys of the configuration file and their defaults, before any rule is checked.
 //!
 //! `scripts/reference` turns the comments and defaults of each table into the manual's list of keys, so write
-//! them for users.
+//! them for users. The comment and default of a key of type [`OfExchange`] are in `exchange/config/src/raw.rs`.
 
 #![allow(
     clippy::doc_markdown,
     reason = "the comments are the manual's, which writes CompID and IPv6 as words"
 )]
 
-pub(crate) use crate::exchange::raw::*;
-
 use super::address::HostPort;
 use super::{Divergence, Durability, Retain, Standby};
 use crate::duty_cycle::IdleStrategy;
 use crate::listener::Proxies;
 use crate::quantity::{Duration, Share, Size, parse_duration};
+use crate::section;
 use cluster::{EngineMode, OperatorPermission, Role};
-use serde::{Deserialize, Deserializer, de::Error as _};
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use serde::de::{Error as _, IgnoredAny};
+use serde::{Deserialize, Deserializer};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use toml::Spanned;
 use wire::Nanos;
+
+/// A key whose value the exchange reads. It is listed here so that one place detects unknown keys and suggests
+/// the right spelling, and so that a service can say why it rejects a table.
+type OfExchange = Option<IgnoredAny>;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -50,14 +54,15 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) engine: Engine,
     #[serde(default)]
+    #[allow(dead_code, reason = "only its keys are checked")]
     pub(crate) ids: Ids,
     #[serde(default)]
     pub(crate) reports: Reports,
     #[serde(default)]
     pub(crate) faults: Faults,
     pub(crate) relay: Option<Relay>,
-    pub(crate) calendar: Option<Spanned<Calendar>>,
-    pub(crate) customers: Option<Customers>,
+    pub(crate) calendar: OfExchange,
+    pub(crate) customers: OfExchange,
     #[serde(default)]
     pub(crate) operators: Operators,
     #[serde(default)]
@@ -67,15 +72,15 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) process: Vec<Spanned<Process>>,
     #[serde(default)]
-    pub(crate) currency: Vec<Spanned<Currency>>,
+    pub(crate) currency: Vec<IgnoredAny>,
     #[serde(default)]
-    pub(crate) participant: Vec<Spanned<Participant>>,
+    pub(crate) participant: Vec<IgnoredAny>,
     #[serde(default)]
-    pub(crate) account: Vec<Spanned<Account>>,
+    pub(crate) account: Vec<IgnoredAny>,
     #[serde(default)]
-    pub(crate) session: Vec<Spanned<Session>>,
+    pub(crate) session: Vec<IgnoredAny>,
     #[serde(default)]
-    pub(crate) instrument: Vec<Spanned<Instrument>>,
+    pub(crate) instrument: Vec<IgnoredAny>,
 }
 
 /// `[cluster]`
@@ -100,31 +105,9 @@ pub(crate) struct Cluster {
     pub(crate) local_events: bool,
 }
 
-/// Defines a TOML table whose keys are all optional. Defaults use the same notation as the configuration
-/// file.
-macro_rules! section {
-    ($(#[$doc:meta])* $name:ident { $($(#[$key_doc:meta])* $key:ident: $type:ty $(= $default:literal)?,)* }) => {
-        $(#[$doc])*
-        #[derive(Debug, Deserialize)]
-        #[serde(deny_unknown_fields, default)]
-        pub(crate) struct $name {
-            $($(#[$key_doc])* pub(crate) $key: $type,)*
-        }
-
-        impl Default for $name {
-            fn default() -> Self {
-                Self { $($key: section!(@default $($default)?),)* }
-            }
-        }
-    };
-    (@default) => { Default::default() };
-    (@default $written:literal) => {
-        toml::Value::from($written).try_into().expect("defaults are constants, and every test that reads a configuration reads them")
-    };
-}
-
 section! {
     /// `[network]`: see [Network](../network.md).
+    #[serde(deny_unknown_fields)]
     Network {
         /// `"multicast"`, `"unicast"`, `"aeron"` or `"aeron-unicast"`.
         transport: Transport = "multicast",
@@ -159,6 +142,7 @@ section! {
 }
 section! {
     /// `[network.aeron]`
+    #[serde(deny_unknown_fields)]
     Aeron {
         /// The media driver's directory (`AERON_DIR`), the same on every host.
         directory: PathBuf = "/dev/shm/aeron",
@@ -170,6 +154,7 @@ section! {
 }
 section! {
     /// `[timing]`
+    #[serde(deny_unknown_fields)]
     Timing {
         /// Idle time after which a stream sends a heartbeat.
         heartbeat: Duration = "10ms",
@@ -210,6 +195,7 @@ section! {
     /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. When `engine` is 90 %
     /// full, gateways reject new orders until it is below 70 %. When `commands` is, they reject those of
     /// participants above their share.
+    #[serde(deny_unknown_fields)]
     Rings {
         /// Frames that a sequencer keeps for retransmission.
         sequenced: usize = 65_536,
@@ -229,6 +215,7 @@ section! {
 }
 section! {
     /// `[log]`
+    #[serde(deny_unknown_fields)]
     Log {
         /// Loggers acknowledge a frame once it is `"synced"` to the disk. With `"written"`, they do so once it
         /// is in the page cache, which is faster, but a power cut can then lose acknowledged requests.
@@ -247,6 +234,7 @@ section! {
 }
 section! {
     /// `[snapshot]`
+    #[serde(deny_unknown_fields)]
     Snapshot {
         /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A restart takes about
         /// 4 seconds for each million frames since the last snapshot.
@@ -261,6 +249,7 @@ section! {
 }
 section! {
     /// `[archive]`: see [Disk space](../runbook.md#disk-space).
+    #[serde(deny_unknown_fields)]
     Archive {
         /// An existing directory to which nodes move old files. If unset, a logger's archive stays beside its
         /// log, and other files are deleted when their retention (`feed`, `history`, `postings` or `reports`)
@@ -279,6 +268,7 @@ section! {
 }
 section! {
     /// `[backup]`: see [Backup and restore](../../guides/backup-and-restore.md).
+    #[serde(deny_unknown_fields)]
     Backup {
         /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted,
         /// or `"s3://bucket/folder"`. Begin the backup there once, with `lockstep backup`.
@@ -289,6 +279,7 @@ section! {
 }
 section! {
     /// `[operators]`
+    #[serde(deny_unknown_fields)]
     Operators {
         /// The permissions that need a second operator, as in `["recovery"]`.
         two: Vec<OperatorPermission>,
@@ -299,6 +290,7 @@ section! {
 }
 section! {
     /// `[threads]`: see [Tuning](../hosts.md#tuning).
+    #[serde(deny_unknown_fields)]
     Threads {
         /// What an idle thread does: `"block"`, `"backoff"`, `"yield"` or `"spin"`.
         idle: IdleStrategy = "block",
@@ -309,6 +301,8 @@ section! {
 section! {
     /// `[engine]`: the numbers, except `levels`, are the [limits](../configuration.md#limits-of-the-exchange)
     /// of a new exchange.
+    #[serde(deny_unknown_fields)]
+    #[allow(dead_code, reason = "the exchange reads some of these keys")]
     Engine {
         /// What the hot engine's successor publishes. With `"echo"`, every event: a failover leaves no gap,
         /// but events are sent twice, and clients can get the reports of a faulty successor. With `"muted"`,
@@ -317,32 +311,22 @@ section! {
         /// What gateways do while two engines' results differ: `"halt"` rejects new orders and replaces;
         /// `"follow"` trusts the hot engine.
         divergence: Divergence = "halt",
-        /// Instrument numbers are below this. At most 65,536.
-        instruments: u32 = 4_096,
-        /// Session numbers are below this. At most 1,048,576.
-        sessions: u32 = 4_096,
-        /// Orders that can be open at the same time, in all books. At most 8,388,608.
-        resting_orders: u32 = 262_144,
-        /// Price levels for which memory is preallocated, in all books. Exceeding it rejects no order.
-        levels: u32 = 131_072,
-        /// How many client order ids engines remember to detect duplicates. They remember as many ids of
-        /// ledger requests. At most 268,435,456.
-        names: u32 = 2_097_152,
-        /// Participant numbers are below this. At most 1,048,576.
-        participants: u32 = 4_096,
-        /// Account numbers are below this. At most 1,048,576.
-        accounts: u32 = 4_096,
-        /// Currency numbers are below this. At most 256.
-        currencies: u32 = 16,
-        /// How many positions the exchange can track, one for each pair of account and instrument in use. At
-        /// most 16,777,216.
-        holdings: u32 = 65_536,
-        /// How many of the day's latest trades can still be busted or corrected. At most 67,108,864.
-        trades: u32 = 262_144,
+        instruments: OfExchange,
+        sessions: OfExchange,
+        resting_orders: OfExchange,
+        levels: OfExchange,
+        names: OfExchange,
+        participants: OfExchange,
+        accounts: OfExchange,
+        currencies: OfExchange,
+        holdings: OfExchange,
+        trades: OfExchange,
     }
 }
 section! {
     /// `[fix]`: sessions at gateways, in FIX and the binary protocol.
+    #[serde(deny_unknown_fields)]
+    #[allow(dead_code, reason = "the exchange reads some of these keys")]
     Fix {
         /// The exchange's CompID, which is the clients' TargetCompID (56).
         comp_id: String = "LOCKSTEP",
@@ -352,22 +336,14 @@ section! {
         heartbeat_max: Duration = "300s",
         /// How long a connection may stay without an accepted Logon.
         logon_timeout: Duration = "10s",
-        /// The same as `reset = "logon"`.
-        reset_on_logon: bool = false,
-        /// The default for `reset` in `[[session]]`.
-        reset: Option<Reset>,
-        /// The default for `start` in `[[session]]`.
-        start: Option<TimeOfDay>,
-        /// The default for `end` in `[[session]]`.
-        end: Option<TimeOfDay>,
-        /// The default for `zone` in `[[session]]`.
-        zone: Option<ZoneName>,
-        /// The default for `weekdays` in `[[session]]`.
-        weekdays: Option<Vec<Day>>,
-        /// The default for `start_day` in `[[session]]`.
-        start_day: Option<Day>,
-        /// The default for `end_day` in `[[session]]`.
-        end_day: Option<Day>,
+        reset_on_logon: OfExchange,
+        reset: OfExchange,
+        start: OfExchange,
+        end: OfExchange,
+        zone: OfExchange,
+        weekdays: OfExchange,
+        start_day: OfExchange,
+        end_day: OfExchange,
         /// Messages of a session that are kept in memory for resends. Older reports are resent from the log.
         resend_messages: usize = 65_536,
         /// The most bytes of a session's messages that are kept in memory for resends.
@@ -375,15 +351,9 @@ section! {
         /// The most connections to a gateway. By default the number of sessions plus 1,024. A gateway raises
         /// its limit of open files as far as it may.
         max_connections: Option<usize>,
-        /// The most messages per second from one session. Above it, all but cancels are rejected. 0 is no
-        /// limit.
-        max_rate: u32 = 10_000,
-        /// A session that sends more messages per second is logged out. It is at least `max_rate`, and 0 if
-        /// `max_rate` is 0.
-        hard_rate: u32 = 50_000,
-        /// Requests of one session whose answer is not yet written to its socket. Above it, all but cancels
-        /// are rejected. 0 is no limit.
-        max_in_flight: u32 = 4_096,
+        max_rate: OfExchange,
+        hard_rate: OfExchange,
+        max_in_flight: OfExchange,
         /// The most connections from one address, or one /64 network of IPv6. By default there is no limit.
         max_per_address: Option<usize>,
         /// Load balancers in front of the gateways, as in `["10.0.3.0/24"]`. Their connections must begin
@@ -410,15 +380,15 @@ section! {
 }
 section! {
     /// `[ids]`: each gateway's index of used ids.
+    #[serde(deny_unknown_fields)]
+    #[allow(dead_code, reason = "the exchange reads some of these keys")]
     Ids {
-        /// The memory limit of the filters that let duplicate checks skip a disk read: 1MiB or more. It
-        /// applies separately to client order ids (1.5 bytes each) and ledger request ids (3 bytes each). The
-        /// default suffices for a billion orders. A change applies to new index files.
-        memory: Size = "2GiB",
+        memory: OfExchange,
     }
 }
 section! {
     /// `[reports]`: see [Reports](../reports.md).
+    #[serde(deny_unknown_fields)]
     Reports {
         /// Where reports are written: a directory (a relative path starts at the node's own), or a bucket, as
         /// in `"s3://bucket/folder"`.
@@ -431,45 +401,33 @@ section! {
 }
 section! {
     /// `[web]`: web nodes. For IPv6, an address is a /64 network.
+    #[serde(deny_unknown_fields)]
+    #[allow(dead_code, reason = "the exchange reads some of these keys")]
     Web {
-        /// The most connections at each listener of a node, including WebSockets.
-        max_connections: usize = 20_000,
-        /// The most connections from one address.
-        max_per_address: usize = 1_000,
-        /// The most requests per second from one address without an API key. Subscriptions have an equal
-        /// limit. A second's allowance may arrive in one burst.
-        max_rate: u32 = 200,
-        /// The most requests per second with one API key. Subscriptions have an equal limit.
-        max_key_rate: u32 = 1_000,
-        /// The rate limit for all API keys of a customer together, since [rules
-        /// version](../rules-versions.md) 7. By default twice `max_key_rate`.
-        max_customer_rate: Option<u32>,
-        /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may
-        /// use, and at most 4.
-        threads: Option<usize>,
-        /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
-        block: Vec<IpAddr>,
-        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the client is the last address in
-        /// `X-Forwarded-For` that is not in this list.
-        proxies: Proxies,
-        /// Origins whose pages may use the API, as in `["https://desk.example"]`.
-        origins: Vec<String>,
+        max_connections: OfExchange,
+        max_per_address: OfExchange,
+        max_rate: OfExchange,
+        max_key_rate: OfExchange,
+        max_customer_rate: OfExchange,
+        threads: OfExchange,
+        block: OfExchange,
+        proxies: OfExchange,
+        origins: OfExchange,
         /// A table with the same keys as `[fix.tls]`. With it, web nodes accept only TLS.
         tls: Option<Spanned<Tls>>,
         /// The authority of the gateways' certificates, for TLS between web nodes and gateways.
         gateway_ca: Option<PathBuf>,
         /// The name in the gateways' certificates, if it is not their address.
         gateway_name: Option<String>,
-        /// The file with the receivers of [webhooks](../wallet.md#webhooks).
-        webhooks: Option<PathBuf>,
-        /// The payment service, as in `{ url = "https://payments.example", token = "payments.token" }`.
-        payments: Option<super::web::PaymentService>,
+        webhooks: OfExchange,
+        payments: OfExchange,
         /// Lets every visitor of the page kill nodes. On 127.0.0.1 only.
         demo: bool = false,
     }
 }
 section! {
     /// `[faults]`: injected into receivers, for tests.
+    #[serde(deny_unknown_fields)]
     Faults {
         /// Datagrams that are dropped: at most 50%.
         drop: Share = "0%",

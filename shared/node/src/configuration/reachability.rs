@@ -74,20 +74,20 @@ impl Configuration {
     /// Whether the transport needs multicast.
     #[must_use]
     pub fn uses_multicast(&self) -> bool {
-        self.extensions.reachability.has_multicast
+        self.reachability.has_multicast
     }
 
     /// The base port `network.discovery_port`. A node's discovery port is this plus its id.
     #[must_use]
     pub fn discovery_port(&self) -> u16 {
-        self.extensions.reachability.discovery_port
+        self.reachability.discovery_port
     }
 
     /// The IP address that the node binds instead of its advertised one, if the `listen` setting provides
     /// one.
     #[must_use]
     pub fn listen_host(&self, node: &NodeEntry) -> Option<Ipv4Addr> {
-        self.extensions.reachability.listen.get(&node.id).copied()
+        self.reachability.listen.get(&node.id).copied()
     }
 
     /// The address to bind for one of a node's advertised addresses. If the advertised IP address is that of
@@ -109,7 +109,7 @@ impl Configuration {
                 cluster: self.cluster_id(),
                 key: self.network.key,
                 nodes: self.nodes.iter().map(address).collect(),
-                fixed_members: self.extensions.reachability.consumers.clone(),
+                fixed_members: self.reachability.consumers.clone(),
             })
         })
     }

@@ -36,29 +36,28 @@ pub(super) fn load(path: &Path) -> Result<String, ConfigurationError> {
     })
 }
 
-/// Parses the TOML without validating its values.
-pub(super) fn parse<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigurationError> {
-    let file = DeTable::parse(text).and_then(|mut table| {
-        table.get_mut().iter_mut().for_each(|(_, value)| trim(value.get_mut()));
-        T::deserialize(Deserializer::from(table))
-    });
-    file.map_err(|mut error| {
-        error.set_input(Some(text));
-        let mut message = crate::redaction::describe_toml_error(&error, text);
-        let line = error.span().and_then(|span| line_at(text, span.start));
-        let hint = match error.message() {
-            _ if text.trim().is_empty() => Some("the file is empty".to_owned()),
-            message if message.starts_with("invalid type: string") && message.contains("expected u") => {
-                Some("write the number without quotation marks".to_owned())
-            }
-            message => suggestion(message).or_else(|| line.and_then(typography)),
-        };
-        if let Some(hint) = hint {
-            message.push('\n');
-            message.push_str(&hint);
+/// Describes an error of the parser, with a hint at its likely cause.
+fn malformed(path: &Path, text: &str, mut error: toml::de::Error) -> ConfigurationError {
+    error.set_input(Some(text));
+    let mut message = crate::redaction::describe_toml_error(&error, text);
+    let line = error.span().and_then(|span| line_at(text, span.start));
+    let hint = match error.message() {
+        _ if text.trim().is_empty() => Some("the file is empty".to_owned()),
+        message if message.starts_with("invalid type: string") && message.contains("expected u") => {
+            Some("write the number without quotation marks".to_owned())
         }
-        ConfigurationError::Malformed { path: path.to_owned(), message }
-    })
+        message => suggestion(message).or_else(|| line.and_then(typography)),
+    };
+    if let Some(hint) = hint {
+        message.push('\n');
+        message.push_str(&hint);
+    }
+    ConfigurationError::Malformed { path: path.to_owned(), message }
+}
+
+/// Reads a file's keys without validating their values.
+pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigurationError> {
+    SourceFile::parse(path, &normalize(&load(path)?))?.keys()
 }
 
 /// Removes the byte order mark and converts CR-only line endings. Line numbers are preserved.
@@ -117,7 +116,7 @@ fn typography(line: &str) -> Option<String> {
 }
 
 /// Converts a string to one of the log's ASCII field types, or explains why it is invalid.
-pub(crate) fn ascii<T>(text: &str, new: impl Fn(&[u8]) -> Result<T, TextError>) -> Result<T, String> {
+pub fn ascii<T>(text: &str, new: impl Fn(&[u8]) -> Result<T, TextError>) -> Result<T, String> {
     match text.chars().find(|letter| !letter.is_ascii()) {
         Some(letter) => Err(format!("holds \"{letter}\": only ASCII is allowed")),
         None => new(text.as_bytes()).map_err(|error| error.to_string()),
@@ -134,14 +133,28 @@ pub(super) fn expand_home(path: &Path) -> PathBuf {
 
 /// The file being validated. Used to build errors with a file name and line number, and to resolve relative
 /// paths.
-pub(crate) struct SourceFile<'a> {
+#[derive(Debug)]
+pub struct SourceFile<'a> {
     pub(super) path: &'a Path,
     pub(super) text: &'a str,
+    table: Spanned<DeTable<'a>>,
 }
 
-impl SourceFile<'_> {
+impl<'a> SourceFile<'a> {
+    pub(super) fn parse(path: &'a Path, text: &'a str) -> Result<Self, ConfigurationError> {
+        let mut table = DeTable::parse(text).map_err(|error| malformed(path, text, error))?;
+        table.get_mut().iter_mut().for_each(|(_, value)| trim(value.get_mut()));
+        Ok(Self { path, text, table })
+    }
+
+    /// Deserializes the file. The cluster and the application each do so with a type for their own keys.
+    pub fn keys<T: DeserializeOwned>(&self) -> Result<T, ConfigurationError> {
+        T::deserialize(Deserializer::from(self.table.clone()))
+            .map_err(|error| malformed(self.path, self.text, error))
+    }
+
     /// Expands `~` and resolves a relative path against the configuration file's directory.
-    pub(super) fn resolve(&self, path: &Path) -> PathBuf {
+    pub fn resolve(&self, path: &Path) -> PathBuf {
         self.path.parent().unwrap_or(Path::new("")).join(expand_home(path))
     }
 
@@ -152,18 +165,18 @@ impl SourceFile<'_> {
     }
 
     /// An error at the line of this value.
-    pub(crate) fn error_at<T>(&self, value: &Spanned<T>, reason: impl Into<String>) -> ConfigurationError {
+    pub fn error_at<T>(&self, value: &Spanned<T>, reason: impl Into<String>) -> ConfigurationError {
         self.error_at_offset(value.span().start, reason)
     }
 
     /// Builds an error for the first line that contains `key`. Used for values that have no parser span.
-    pub(crate) fn error_near(&self, key: &str, reason: impl Into<String>) -> ConfigurationError {
+    pub fn error_near(&self, key: &str, reason: impl Into<String>) -> ConfigurationError {
         self.error_at_offset(self.text.find(key).unwrap_or(0), reason)
     }
 
     /// An error at the line of this key in this section, or at the head of the section if the key is not
     /// there.
-    pub(crate) fn error_in(&self, section: &str, key: &str, reason: impl Into<String>) -> ConfigurationError {
+    pub fn error_in(&self, section: &str, key: &str, reason: impl Into<String>) -> ConfigurationError {
         let mut begin = None;
         let mut offset = 0;
         for line in self.text.split_inclusive('\n') {

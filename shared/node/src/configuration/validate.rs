@@ -1,24 +1,21 @@
-//! Validates the raw configuration. Nodes, the network, parties, instruments and calendars are validated in
-//! their own modules.
+//! Validates the raw configuration. Nodes, the network and some other tables have modules of their own.
 
 use super::Standby;
 use super::archive::archive;
 use super::network::network;
-use super::nodes::{Nodes, nodes};
+use super::nodes::nodes;
 use super::operators::operators;
 use super::processes::processes;
 use super::raw;
 use super::reports::reports;
-use super::source;
 use super::source::SourceFile;
 use super::web::web;
 use super::{
-    Configuration, ConfigurationError, EngineLimits, Faults, Fix, Ids, Log, Relay, Rings, Snapshot, Streams,
-    Timing, Tls,
+    Configuration, ConfigurationError, Dialect, Faults, Fix, Log, Relay, Rings, Snapshot, Streams, Timing,
+    Tls,
 };
-use crate::exchange;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::sync::Arc;
 use toml::Spanned;
 use wire::Nanos;
 
@@ -40,11 +37,8 @@ const MIN_SNAPSHOT_COMMANDS: u64 = 100;
 /// The maximum number of snapshots that a node keeps, so that their list fits in one message.
 const MAX_SNAPSHOTS: usize = 64;
 
-/// The minimum value of `ids.memory`, in bytes.
-const MIN_ID_MEMORY_BYTES: u64 = 1 << 20;
-
-/// The default `max_connections` is the number of sessions plus this.
-const DEFAULT_SPARE_CONNECTIONS: usize = 1_024;
+/// The default `max_connections`. The exchange adds the number of its sessions.
+const DEFAULT_CONNECTIONS: usize = 1_024;
 /// Limits of `max_logon`, in bytes.
 const LOGON_BYTES: std::ops::RangeInclusive<u64> = 512..=1 << 20;
 /// The highest `max_before_logon`, in bytes.
@@ -55,23 +49,21 @@ const MIN_UNSENT_BYTES: u64 = 64 << 10;
 const FAILED_LOGON_WAIT_NS: std::ops::RangeInclusive<u64> = Nanos::SECOND.0..=3_600 * Nanos::SECOND.0;
 
 pub(super) fn configuration(
-    schema: &'static dyn cluster::Schema,
-    path: &Path,
-    text: &str,
+    dialect: Dialect,
+    source: &SourceFile<'_>,
 ) -> Result<Configuration, ConfigurationError> {
-    let file: raw::File = source::parse(path, text)?;
-    let source = SourceFile { path, text };
-    check_application(&source, &file, schema.name())?;
-    let tag = tag(&source, &file.cluster.tag)?;
-    let name = name(&source, &file.cluster.name)?;
-    let streams = streams(&source, &file.streams)?;
-    let rings = rings(&source, &file.rings)?;
-    let timing = timing(&source, &file.timing, file.engine.standby)?;
-    let Nodes { nodes, host_names, publishers, admin } = nodes(&source, &file)?;
-    let loggers_without_events = super::event_journals::loggers_without(&source, &file)?;
-    let processes = processes(&source, &file, &nodes)?;
-    let network = network(&source, &file, &nodes)?;
-    let reachability = super::reachability::reachability(&source, &file, &nodes)?;
+    let file: raw::File = source.keys()?;
+    check_application(source, &file, dialect.schema.name())?;
+    let tag = tag(source, &file.cluster.tag)?;
+    let name = name(source, &file.cluster.name)?;
+    let streams = streams(source, &file.streams)?;
+    let rings = rings(source, &file.rings)?;
+    let timing = timing(source, &file.timing, file.engine.standby)?;
+    let (nodes, host_names) = nodes(source, &file)?;
+    let loggers_without_events = super::event_journals::loggers_without(source, &file)?;
+    let processes = processes(source, &file, &nodes)?;
+    let network = network(source, &file, &nodes)?;
+    let reachability = super::reachability::reachability(source, &file, &nodes)?;
     if file.log.segment.0 < 1 << 16 || !file.log.segment.0.is_multiple_of(4_096) {
         return Err(
             source.error_near("segment", "a log segment must be a multiple of 4 KiB and at least 64KiB")
@@ -89,13 +81,13 @@ pub(super) fn configuration(
             source.error_near("drop", "more than 50% of dropped datagrams leaves no network to repair")
         );
     }
-    let market = exchange::validate_market(&source, &file)?;
-    let sessions = market.session_count();
     let mut configuration = Configuration {
-        path: path.to_owned(),
+        path: source.path.to_owned(),
         name,
         tag,
         data,
+        compact_events: file.cluster.compact_events,
+        local_events: file.cluster.local_events,
         network,
         streams,
         timing,
@@ -105,27 +97,16 @@ pub(super) fn configuration(
             segment: file.log.segment.0,
             sync_every: file.log.sync_every.0,
             retain: file.log.retain,
+            scrub_rate: file.log.scrub_rate.0,
         },
-        snapshot: snapshot(&source, &file.snapshot)?,
-        archive: archive(&source, &file)?,
+        snapshot: snapshot(source, &file.snapshot)?,
+        archive: archive(source, &file)?,
+        backup: super::archive::backup(source, &file)?,
         standby: file.engine.standby,
         divergence: file.engine.divergence,
-        engine: EngineLimits {
-            instruments: file.engine.instruments,
-            sessions: file.engine.sessions,
-            resting_orders: file.engine.resting_orders,
-            levels: file.engine.levels,
-            names: file.engine.names,
-            participants: file.engine.participants,
-            accounts: file.engine.accounts,
-            currencies: file.engine.currencies,
-            holdings: file.engine.holdings,
-            trades: file.engine.trades,
-        },
-        fix: fix(&source, &file.fix, sessions)?,
-        ids: ids(&source, &file.ids)?,
-        reports: reports(&source, &file)?,
-        web: web(&source, &file)?,
+        fix: fix(source, &file.fix)?,
+        reports: reports(source, &file)?,
+        web: web(source, &file)?,
         faults,
         relay: file.relay.as_ref().map(|relay| Relay {
             to: relay.to.to_string(),
@@ -134,61 +115,23 @@ pub(super) fn configuration(
             key: source.resolve(&relay.key),
             authority: source.resolve(&relay.authority),
         }),
-        #[cfg(feature = "exchange")]
-        calendar: market.calendar,
-        operators: operators(&source, &file)?,
+        operators: operators(source, &file)?,
+        admits_everyone: file.operators.open,
+        exceptions: super::Exceptions::load(source.path)?,
         nodes,
         processes,
-        #[cfg(feature = "exchange")]
-        currencies: market.currencies,
-        #[cfg(feature = "exchange")]
-        participants: market.participants,
-        #[cfg(feature = "exchange")]
-        accounts: market.accounts,
-        #[cfg(feature = "exchange")]
-        sessions: market.sessions,
-        #[cfg(feature = "exchange")]
-        instruments: market.instruments,
-        extensions: super::Extensions {
-            backup: super::archive::backup(&source, &file)?,
-            exceptions: super::Exceptions::load(path)?,
-            admits_everyone: file.operators.open,
-            fix_proxies: file.fix.proxies.clone(),
-            web_proxies: file.web.proxies.clone(),
-            web_threads: file.web.threads,
-            max_customer_rate: file.web.max_customer_rate.unwrap_or(file.web.max_key_rate.saturating_mul(2)),
-            kept_postings: file.archive.postings.0,
-            loggers_without_events,
-            processes_with_any_threads: (file.process.iter().map(|entry| entry.get_ref()))
-                .filter(|process| process.nodes.is_some())
-                .map(|process| process.name.clone())
-                .collect(),
-            compact_events: file.cluster.compact_events,
-            local_events: file.cluster.local_events,
-            max_order_age: max_order_age(&source, &file.timing)?,
-            scrub_rate: file.log.scrub_rate.0,
-            #[cfg(feature = "exchange")]
-            price_controls: market.price_controls,
-            #[cfg(feature = "exchange")]
-            markets: market.markets,
-            #[cfg(feature = "exchange")]
-            created_sessions: market.created_sessions,
-            admin,
-            payments: super::web::payments(&source, &file.web)?,
-            webhooks: file.web.webhooks.as_ref().map(|path| source.resolve(path)),
-            #[cfg(feature = "exchange")]
-            self_trade: market.self_trade,
-            #[cfg(feature = "exchange")]
-            customer_self_trade: file.customers.as_ref().map(|customers| customers.self_trade.into()),
-            schema,
-            host_names,
-            publishers,
-            reachability,
-        },
+        processes_with_any_threads: (file.process.iter().map(|entry| entry.get_ref()))
+            .filter(|process| process.nodes.is_some())
+            .map(|process| process.name.clone())
+            .collect(),
+        loggers_without_events,
+        host_names,
+        reachability,
+        dialect,
+        application: Arc::new(()),
     };
     // Running supervisors reload this setting, so their refusal to start without operators does not cover it.
-    configuration.extensions.admits_everyone &= configuration.is_on_loopback();
-    exchange::check_founding(&source, &configuration)?;
+    configuration.admits_everyone &= configuration.is_on_loopback();
     Ok(configuration)
 }
 
@@ -392,6 +335,7 @@ fn timing(
         failover: timing.failover.0,
         grant: timing.grant.0,
         election: timing.election.0,
+        max_order_age: max_order_age(source, timing)?,
     })
 }
 
@@ -404,14 +348,6 @@ fn max_order_age(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Nanos,
         return Err(source.error_in("timing", "max_order_age", reason));
     }
     Ok(limit)
-}
-
-fn ids(source: &SourceFile<'_>, ids: &raw::Ids) -> Result<Ids, ConfigurationError> {
-    if ids.memory.0 < MIN_ID_MEMORY_BYTES {
-        let reason = "memory must be at least 1MiB, or every new order reads the disk";
-        return Err(source.error_in("ids", "memory", reason));
-    }
-    Ok(Ids { memory: bytes(ids.memory.0) })
 }
 
 fn snapshot(source: &SourceFile<'_>, snapshot: &raw::Snapshot) -> Result<Snapshot, ConfigurationError> {
@@ -438,7 +374,7 @@ fn snapshot(source: &SourceFile<'_>, snapshot: &raw::Snapshot) -> Result<Snapsho
     Ok(Snapshot { commands, every: every.0, keep, followers: followers.0 })
 }
 
-fn fix(source: &SourceFile<'_>, fix: &raw::Fix, sessions: usize) -> Result<Fix, ConfigurationError> {
+fn fix(source: &SourceFile<'_>, fix: &raw::Fix) -> Result<Fix, ConfigurationError> {
     if !is_comp_id(&fix.comp_id) {
         return Err(source.error_near("comp_id", COMP_ID_RULE));
     }
@@ -472,11 +408,11 @@ fn fix(source: &SourceFile<'_>, fix: &raw::Fix, sessions: usize) -> Result<Fix, 
         heartbeat_min: fix.heartbeat_min.0,
         heartbeat_max: fix.heartbeat_max.0,
         logon_timeout: fix.logon_timeout.0,
-        reset_on_logon: fix.reset_on_logon,
         resend_messages: fix.resend_messages.max(1),
         resend_bytes: bytes(fix.resend_bytes.0).max(4_096),
-        max_connections: fix.max_connections.unwrap_or(sessions + DEFAULT_SPARE_CONNECTIONS).max(1),
+        max_connections: fix.max_connections.unwrap_or(DEFAULT_CONNECTIONS).max(1),
         max_per_address: fix.max_per_address,
+        proxies: fix.proxies.clone(),
         max_strangers: fix.max_strangers,
         max_logon: bytes(fix.max_logon.0),
         max_before_logon: bytes(fix.max_before_logon.0),

@@ -58,12 +58,9 @@ impl Metrics {
         let probe = Arc::new(Probe::new(health, clock));
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("lockstep_build", "The version of the program", build);
-        let engine = configuration.engine;
-        let limits = (node.role == Role::Engine).then_some(status::EngineLimits {
-            client_order_ids: engine.names,
-            resting_orders: engine.resting_orders,
-        });
-        registry.register_collector(Box::new(status::StatusCollector { probe: Arc::clone(&probe), limits }));
+        let is_engine = node.role == Role::Engine;
+        registry
+            .register_collector(Box::new(status::StatusCollector { probe: Arc::clone(&probe), is_engine }));
         registry.register_collector(Box::new(system::DiskCollector(configuration.data_of(node))));
         registry.register_collector(Box::new(system::ProcessCollector { started: clock.now() }));
         Self { registry: Arc::new(Mutex::new(registry)), probe, server: Arc::default() }

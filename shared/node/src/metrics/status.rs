@@ -16,15 +16,7 @@ use std::sync::atomic::Ordering;
 #[derive(Debug)]
 pub(super) struct StatusCollector {
     pub(super) probe: Arc<Probe>,
-    /// The configured limits of an engine; `None` for other roles.
-    pub(super) limits: Option<EngineLimits>,
-}
-
-/// An engine's configured capacities.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct EngineLimits {
-    pub(super) client_order_ids: u32,
-    pub(super) resting_orders: u32,
+    pub(super) is_engine: bool,
 }
 
 /// Encodes single metrics.
@@ -105,9 +97,9 @@ impl Collector for StatusCollector {
             "1 while changed operators, passwords or certificates cannot be reloaded: the log says why.",
             self.probe.health.is_reload_failing(),
         )?;
-        if let Some(limits) = &self.limits {
+        if self.is_engine {
             self.engine_faults(&mut metrics)?;
-            self.engine_limits(&mut metrics, limits)?;
+            self.engine_limits(&mut metrics)?;
         }
         match self.probe.status() {
             Some(status) => common(&mut metrics, &status).and_then(|()| of_role(&mut metrics, &status)),
@@ -170,11 +162,9 @@ impl StatusCollector {
     }
 
     /// Encodes an engine's limits and their utilization.
-    fn engine_limits(&self, metrics: &mut MetricEncoder<'_>, configured: &EngineLimits) -> fmt::Result {
+    fn engine_limits(&self, metrics: &mut MetricEncoder<'_>) -> fmt::Result {
         let limits = self.probe.health.limits();
-        let value_of = |name: &str, configured: u32| {
-            limits.iter().find(|limit| limit.name == name).map_or(configured, |limit| limit.value)
-        };
+        let value_of = |name: &str| limits.iter().find(|limit| limit.name == name).map(|limit| limit.value);
         metrics.limits(
             "lockstep_engine_limit_used",
             "How much of each limit is used. Where it is for numbers: one more than the highest number in use. Trades are kept up to their limit.",
@@ -195,16 +185,21 @@ impl StatusCollector {
             "Client order ids that need capacity: under rules 3 those of open orders, before all of the trading day.",
             self.probe.health.client_order_ids(),
         )?;
-        metrics.gauge(
-            "lockstep_engine_client_order_ids_limit",
-            "How many there may be (`engine.names`): above it, requests are rejected.",
-            value_of("names", configured.client_order_ids),
-        )?;
-        metrics.gauge(
-            "lockstep_engine_resting_orders_limit",
-            "How many orders may rest (`engine.resting_orders`): above it, new ones are rejected.",
-            value_of("resting_orders", configured.resting_orders),
-        )
+        if let Some(limit) = value_of("names") {
+            metrics.gauge(
+                "lockstep_engine_client_order_ids_limit",
+                "How many there may be (`engine.names`): above it, requests are rejected.",
+                limit,
+            )?;
+        }
+        if let Some(limit) = value_of("resting_orders") {
+            metrics.gauge(
+                "lockstep_engine_resting_orders_limit",
+                "How many orders may rest (`engine.resting_orders`): above it, new ones are rejected.",
+                limit,
+            )?;
+        }
+        Ok(())
     }
 }
 

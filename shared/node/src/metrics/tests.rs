@@ -3,9 +3,10 @@
 use super::Metrics;
 use super::http::MAX_CONNECTIONS;
 use crate::health::Health;
-use crate::{Clock, Configuration};
+use crate::{Clock, Configuration, Dialect};
 use cluster::Status;
 use cluster::status::{Detail, Traffic};
+use exchange_schema::ExchangeSchema;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::path::Path;
@@ -14,7 +15,8 @@ use wire::{Epoch, Incarnation, Nanos, NodeId, Outbound, Position, Seq};
 /// Serves the metrics of a gateway.
 fn serve_metrics() -> (&'static Health, SocketAddr, Clock) {
     let text = include_str!("../../../../deploy/examples/one-machine.toml");
-    let configuration = Configuration::parse(Path::new("cluster.toml"), text).unwrap();
+    let configuration =
+        Configuration::parse_for(Dialect::plain(&ExchangeSchema), Path::new("cluster.toml"), text).unwrap();
     let (health, clock) = (&*Box::leak(Box::new(Health::new())), Clock::start());
     let metrics = Metrics::of(&configuration, configuration.node("gateway-1").unwrap(), health, clock);
     let address = metrics.serve(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).unwrap();

@@ -1,6 +1,7 @@
 //! Which listeners a node may open beyond loopback, and what its refusals say.
 
 use crate::common::default_text;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use node::configuration::Concession;
 use std::os::unix::fs::PermissionsExt as _;
@@ -111,9 +112,7 @@ fn a_refusal_names_the_remedy_before_the_exception() {
 
 #[test]
 fn a_reloaded_file_cannot_admit_everyone_beyond_loopback() {
-    let admits = |more: &str| {
-        load(&format!("[operators]\nopen = true\n{more}"), "").unwrap().extensions.admits_everyone
-    };
+    let admits = |more: &str| load(&format!("[operators]\nopen = true\n{more}"), "").unwrap().admits_everyone;
     assert!(admits("") && !admits("[network]\nlisten = \"0.0.0.0\""));
 }
 

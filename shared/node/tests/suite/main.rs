@@ -3,12 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod common;
-mod comparison;
-mod configuration;
 mod exposure;
-mod founding;
 mod processes;
-mod schedules;
 mod shared_memory;
 mod streams;
 mod waking;

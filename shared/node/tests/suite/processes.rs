@@ -1,6 +1,7 @@
 //! Processes that host several nodes: which layouts are accepted, and what operators are warned of.
 
 use crate::common::with;
+use exchange_config::ExchangeConfiguration as _;
 
 /// Three processes with one node of each role where there are three.
 const THREE_HOSTS: &str = r#"
@@ -40,7 +41,7 @@ fn local_events_are_recommended_and_used_only_where_an_engine_shares_its_process
         let engine = cluster.node("engine-1").unwrap().clone();
         assert_eq!(cluster.local_events_warning().is_some(), has_readers);
         assert!(!cluster.is_local_engine(&engine) && cluster.local_timing().is_none());
-        cluster.extensions.local_events = true;
+        cluster.local_events = true;
         assert_eq!(cluster.local_events_warning(), None);
         assert_eq!(
             (cluster.is_local_engine(&engine), cluster.local_timing().is_some()),

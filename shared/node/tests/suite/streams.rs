@@ -2,6 +2,7 @@
 
 use bus::{DatagramSocket, Delivery, Outbox, Publication as _, StreamKind, Subscription as _};
 use cluster::{Message, NodeHeartbeat, Role};
+use exchange_config::ExchangeConfiguration as _;
 use node::configuration::{Durability, ProcessEntry, Streams};
 use node::{Clock, Configuration, ControlGroup, NodeEntry};
 use std::net::{Ipv4Addr, SocketAddrV4};

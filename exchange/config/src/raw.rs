@@ -1,10 +1,138 @@
-//! The keys that only an exchange has: its parties, instruments and calendar.
+//! The keys that only an exchange has, and their defaults, before any rule is checked.
+//!
+//! `scripts/reference` turns the comments into the manual's list of keys, so write them for users. The cluster
+//! has already rejected unknown tables, and unknown keys in the tables that it shares with the exchange. A new
+//! key of those needs a line in `shared/node/src/configuration/raw.rs` too.
 
-use crate::configuration::raw::Fix;
-use crate::quantity::Duration;
+#![allow(
+    clippy::doc_markdown,
+    reason = "the comments are the manual's, which writes CompID and IPv6 as words"
+)]
+
 use ::calendar::{Date, Time, Weekday, Zone};
+use node::listener::Proxies;
+use node::quantity::{Duration, Size};
+use node::section;
 use serde::{Deserialize, Deserializer, de::Error as _};
+use std::net::IpAddr;
+use std::path::PathBuf;
 use toml::Spanned;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct File {
+    pub(crate) engine: Engine,
+    pub(crate) fix: Fix,
+    pub(crate) ids: Ids,
+    pub(crate) web: Web,
+    pub(crate) calendar: Option<Spanned<Calendar>>,
+    pub(crate) customers: Option<Customers>,
+    pub(crate) currency: Vec<Spanned<Currency>>,
+    pub(crate) participant: Vec<Spanned<Participant>>,
+    pub(crate) account: Vec<Spanned<Account>>,
+    pub(crate) session: Vec<Spanned<Session>>,
+    pub(crate) instrument: Vec<Spanned<Instrument>>,
+}
+
+section! {
+    /// `[engine]`
+    Engine {
+        /// Instrument numbers are below this. At most 65,536.
+        instruments: u32 = 4_096,
+        /// Session numbers are below this. At most 1,048,576.
+        sessions: u32 = 4_096,
+        /// Orders that can be open at the same time, in all books. At most 8,388,608.
+        resting_orders: u32 = 262_144,
+        /// Price levels for which memory is preallocated, in all books. Exceeding it rejects no order.
+        levels: u32 = 131_072,
+        /// How many client order ids engines remember to detect duplicates. They remember as many ids of
+        /// ledger requests. At most 268,435,456.
+        names: u32 = 2_097_152,
+        /// Participant numbers are below this. At most 1,048,576.
+        participants: u32 = 4_096,
+        /// Account numbers are below this. At most 1,048,576.
+        accounts: u32 = 4_096,
+        /// Currency numbers are below this. At most 256.
+        currencies: u32 = 16,
+        /// How many positions the exchange can track, one for each pair of account and instrument in use. At
+        /// most 16,777,216.
+        holdings: u32 = 65_536,
+        /// How many of the day's latest trades can still be busted or corrected. At most 67,108,864.
+        trades: u32 = 262_144,
+    }
+}
+section! {
+    /// `[fix]`
+    Fix {
+        /// The same as `reset = "logon"`.
+        reset_on_logon: bool = false,
+        /// The default for `reset` in `[[session]]`.
+        reset: Option<Reset>,
+        /// The default for `start` in `[[session]]`.
+        start: Option<TimeOfDay>,
+        /// The default for `end` in `[[session]]`.
+        end: Option<TimeOfDay>,
+        /// The default for `zone` in `[[session]]`.
+        zone: Option<ZoneName>,
+        /// The default for `weekdays` in `[[session]]`.
+        weekdays: Option<Vec<Day>>,
+        /// The default for `start_day` in `[[session]]`.
+        start_day: Option<Day>,
+        /// The default for `end_day` in `[[session]]`.
+        end_day: Option<Day>,
+        /// The most messages per second from one session. Above it, all but cancels are rejected. 0 is no
+        /// limit.
+        max_rate: u32 = 10_000,
+        /// A session that sends more messages per second is logged out. It is at least `max_rate`, and 0 if
+        /// `max_rate` is 0.
+        hard_rate: u32 = 50_000,
+        /// Requests of one session whose answer is not yet written to its socket. Above it, all but cancels
+        /// are rejected. 0 is no limit.
+        max_in_flight: u32 = 4_096,
+        /// The cluster reads this key. Its default depends on the number of sessions.
+        max_connections: Option<usize>,
+    }
+}
+section! {
+    /// `[ids]`
+    Ids {
+        /// The memory limit of the filters that let duplicate checks skip a disk read: 1MiB or more. It
+        /// applies separately to client order ids (1.5 bytes each) and ledger request ids (3 bytes each). The
+        /// default suffices for a billion orders. A change applies to new index files.
+        memory: Size = "2GiB",
+    }
+}
+section! {
+    /// `[web]`
+    Web {
+        /// The most connections at each listener of a node, including WebSockets.
+        max_connections: usize = 20_000,
+        /// The most connections from one address.
+        max_per_address: usize = 1_000,
+        /// The most requests per second from one address without an API key. Subscriptions have an equal
+        /// limit. A second's allowance may arrive in one burst.
+        max_rate: u32 = 200,
+        /// The most requests per second with one API key. Subscriptions have an equal limit.
+        max_key_rate: u32 = 1_000,
+        /// The rate limit for all API keys of a customer together, since [rules
+        /// version](../rules-versions.md) 7. By default twice `max_key_rate`.
+        max_customer_rate: Option<u32>,
+        /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may
+        /// use, and at most 4.
+        threads: Option<usize>,
+        /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
+        block: Vec<IpAddr>,
+        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the client is the last address in
+        /// `X-Forwarded-For` that is not in this list.
+        proxies: Proxies,
+        /// Origins whose pages may use the API, as in `["https://desk.example"]`.
+        origins: Vec<String>,
+        /// The file with the receivers of [webhooks](../wallet.md#webhooks).
+        webhooks: Option<PathBuf>,
+        /// The payment service, as in `{ url = "https://payments.example", token = "payments.token" }`.
+        payments: Option<crate::PaymentService>,
+    }
+}
 
 /// `[[currency]]`
 #[derive(Debug, Deserialize)]

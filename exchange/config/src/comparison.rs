@@ -4,8 +4,7 @@
 //! A sequencer runs this comparison whenever it becomes leader, and sequences nothing in the meantime.
 //! Entries are therefore looked up in indexes: a linear search for each one would stall a large market.
 
-use crate::FoundingCommand;
-use crate::configuration::{AccountEntry, Configuration, CurrencyEntry, Definitions, SessionEntry};
+use crate::{AccountEntry, CurrencyEntry, Definitions, FoundingCommand, SessionEntry, Venue};
 use std::collections::BTreeMap;
 use std::fmt;
 use wire::command::{EngineLimit, NameSession};
@@ -78,7 +77,7 @@ pub struct Comparison {
     pub names: Vec<NameSession>,
 }
 
-impl Configuration {
+impl Venue {
     /// Compares the configuration with what the log defines.
     #[must_use]
     pub fn compare(&self, log: &Definitions) -> Comparison {
@@ -244,7 +243,7 @@ impl Configuration {
             // An instrument's extended terms, such as its tick table and fee tiers, travel in attachments
             // (optional extra fields) of a command. A sequencer does not see those for commands after its
             // snapshot. If the file has extended terms and `log` has none, skip the comparison.
-            let has_default_terms = !self.extensions.markets.contains_key(&id);
+            let has_default_terms = !self.markets.contains_key(&id);
             let Some(defined) =
                 log.markets.get(&id).copied().or_else(|| has_default_terms.then(|| MarketTerms::of(known)))
             else {

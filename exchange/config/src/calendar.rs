@@ -1,11 +1,11 @@
 //! Validates the trading calendar, and the hours and sequence number resets of FIX sessions.
 
-use crate::configuration::ConfigurationError;
-use crate::configuration::raw::{self, File};
-use crate::configuration::source::SourceFile;
+use crate::raw::{self, File};
 use ::calendar::{
     ResetPolicy, SessionHours, SessionSchedule, Time, TradingCalendar, TradingHours, Weekdays, Zone,
 };
+use node::ConfigurationError;
+use node::configuration::SourceFile;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::InstrumentId;
 use wire::auction::PriceControls;

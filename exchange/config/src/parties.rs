@@ -6,12 +6,12 @@ use super::market::{
     AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry, PermissionEntry,
     SessionEntry, SessionLimits, ShareDeposit,
 };
-use crate::configuration::ConfigurationError;
-use crate::configuration::raw::{self, File};
-use crate::configuration::source::{SourceFile, ascii};
-use crate::configuration::{COMP_ID_RULE, is_comp_id};
-use crate::quantity::parse_scaled;
+use crate::parse_scaled;
+use crate::raw::{self, File};
 use ::calendar::SessionSchedule;
+use node::ConfigurationError;
+use node::configuration::{COMP_ID_RULE, is_comp_id};
+use node::configuration::{SourceFile, ascii};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
 use wire::terms::{CancelOnDisconnect, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits};

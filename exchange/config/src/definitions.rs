@@ -1,7 +1,7 @@
 //! Collects the reference data in the log (participants, accounts, sessions and instruments), so that it can
 //! be compared with the configuration.
 
-use crate::configuration::{Configuration, CurrencyEntry};
+use crate::{CurrencyEntry, Venue};
 use std::collections::BTreeMap;
 use wire::Attachments;
 use wire::market::MarketTerms;
@@ -196,7 +196,7 @@ impl Definitions {
     }
 }
 
-impl Configuration {
+impl Venue {
     /// Adds the currencies and instruments that operators listed at run time, which are in the log but not in
     /// the file.
     pub fn add_listed(&mut self, log: &Definitions) {
@@ -208,7 +208,7 @@ impl Configuration {
         for terms in log.instruments.values() {
             if self.instruments.iter().all(|known| { known.symbol } != { terms.symbol }) {
                 self.instruments.push(*terms);
-                self.extensions.markets.extend(log.markets.get_key_value(&{ terms.instrument }));
+                self.markets.extend(log.markets.get_key_value(&{ terms.instrument }));
             }
         }
     }
@@ -216,7 +216,7 @@ impl Configuration {
     /// The full market terms of a configured instrument.
     #[must_use]
     pub fn market_terms(&self, terms: &InstrumentTerms) -> MarketTerms {
-        self.extensions.markets.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))
+        self.markets.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::common::{default_text, parse, with};
 use calendar::{ResetPolicy, SessionHours, SessionSchedule, Weekday, Weekdays, Zone, parse_time};
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use wire::terms::Phase;
 
@@ -10,7 +11,7 @@ use wire::terms::Phase;
 fn schedules(fix: &str, session: &str) -> Result<[SessionSchedule; 2], String> {
     let text = default_text().replace("comp_id = \"CLIENT2\"", &format!("comp_id = \"CLIENT2\"\n{session}"));
     let cluster = parse(&format!("{text}\n[fix]\n{fix}\n"))?;
-    let [one, two] = &cluster.sessions[..] else { panic!("there are two") };
+    let [one, two] = &cluster.venue().sessions[..] else { panic!("there are two") };
     Ok([one.schedule.clone(), two.schedule.clone()])
 }
 
@@ -87,7 +88,7 @@ fn the_trading_calendar_has_half_days_and_holidays_and_opens_the_instruments() {
     let text = "zone = \"Europe/Zurich\"\npre_open = \"08:30\"\nopen = \"09:00\"\nclosing_auction = \"17:20\"\nclose = \"17:30\"\nend_of_day = \"18:00\"\n\
                 holidays = [\"2026-12-25\", 2027-01-01]\nhalf_days = [{ date = \"2026-12-24\", close = \"13:00\" }]";
     let cluster = with_calendar(text).unwrap();
-    let calendar = cluster.calendar.as_ref().unwrap();
+    let calendar = cluster.venue().calendar.as_ref().unwrap();
     let shown = |date: &str| -> Vec<String> {
         let steps = calendar.steps_of(calendar::parse_date(date).unwrap());
         steps.iter().map(|step| format!("{} {}", &calendar.zone().show(step.at)[11..16], step.step)).collect()
@@ -103,11 +104,15 @@ fn the_trading_calendar_has_half_days_and_holidays_and_opens_the_instruments() {
     assert_eq!(shown("2026-12-24"), expected);
     assert_eq!(shown("2026-12-25"), [""; 0]);
     assert_eq!(shown("2027-01-01"), [""; 0]);
-    assert_eq!(cluster.zone().name(), "Europe/Zurich");
-    assert!(cluster.instruments.iter().all(|terms| terms.phase == Phase::Closed), "the calendar opens them");
+    assert_eq!(cluster.venue().zone().name(), "Europe/Zurich");
+    assert!(
+        cluster.venue().instruments.iter().all(|terms| terms.phase == Phase::Closed),
+        "the calendar opens them"
+    );
     let market = with("").unwrap();
     assert!(
-        market.calendar.is_none() && market.instruments.iter().all(|terms| terms.phase == Phase::Continuous)
+        market.venue().calendar.is_none()
+            && market.venue().instruments.iter().all(|terms| terms.phase == Phase::Continuous)
     );
 }
 

@@ -3,8 +3,9 @@
 use crate::common::{default_text, parse, with};
 use bus::GroupTransport;
 use cluster::{EngineMode, Role};
+use exchange_config::{ExchangeConfiguration as _, SessionLimits};
 use node::Configuration;
-use node::configuration::{Destination, Divergence, Durability, Retain, SessionLimits};
+use node::configuration::{Destination, Divergence, Durability, Retain};
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -49,7 +50,7 @@ fn the_default_cluster_is_accepted() {
         cluster.nodes_of(Role::Engine).map(|e| e.mode).collect::<Vec<_>>(),
         [EngineMode::Hot, EngineMode::Warm]
     );
-    assert_eq!({ cluster.instruments[0].tick }.0, 100);
+    assert_eq!({ cluster.venue().instruments[0].tick }.0, 100);
 }
 
 #[test]
@@ -124,7 +125,8 @@ fn every_error_names_file_line_and_reason() {
 fn a_session_has_the_version_of_fix_that_is_configured() {
     let text =
         default_text().replace("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT2\"\nversion = \"FIX.4.2\"");
-    let versions: Vec<_> = parse(&text).unwrap().sessions.iter().map(|session| session.version).collect();
+    let versions: Vec<_> =
+        parse(&text).unwrap().venue().sessions.iter().map(|session| session.version).collect();
     assert_eq!(versions, [fix_dictionary::Version::Fix44, fix_dictionary::Version::Fix42]);
 }
 
@@ -134,7 +136,7 @@ fn orders_survive_a_disconnect_unless_cancel_on_disconnect_is_configured() {
         parse(&default_text().replace("comp_id = \"CLIENT2\"", &format!("comp_id = \"CLIENT2\"\n{more}")))
     };
     let cancels =
-        |more| with(more).unwrap().sessions.iter().map(|session| session.cancel).collect::<Vec<_>>();
+        |more| with(more).unwrap().venue().sessions.iter().map(|session| session.cancel).collect::<Vec<_>>();
     let never = CancelOnDisconnect::NEVER;
     assert_eq!(cancels(""), [never, never]);
     let gone = CancelOnDisconnect { when: CancelWhen::Gone, reserved: 0, after_ms: 1_500 };
@@ -153,7 +155,7 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
     let controls = |keys: &str| {
         let instrument = "[[instrument]]\nid = 9\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1";
         let cluster = with(&format!("{instrument}\n{keys}"))?;
-        Ok::<_, String>(cluster.extensions.price_controls.get(&wire::InstrumentId(9)).copied())
+        Ok::<_, String>(cluster.venue().price_controls.get(&wire::InstrumentId(9)).copied())
     };
     assert_eq!(controls(""), Ok(None));
     let set = controls("dynamic_corridor = \"2.5%\"\nextension = \"30s\"").unwrap().unwrap();
@@ -176,14 +178,14 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
 fn one_entry_with_a_count_defines_many_sessions_with_the_same_limits() {
     let more = "[engine]\nsessions = 30000\n\n[[session]]\nid = 100\ncomp_id = \"DESK-#\"\ncount = 20000\nmax_in_flight = 7\n";
     let cluster = with(more).unwrap();
-    let [first, .., last] = &cluster.sessions[2..] else { panic!("there are many") };
+    let [first, .., last] = &cluster.venue().sessions[2..] else { panic!("there are many") };
     assert_eq!((first.id.0, first.comp_id.as_str()), (100, "DESK-100"));
     assert_eq!((last.id.0, last.comp_id.as_str()), (20_099, "DESK-20099"));
     let limits = SessionLimits { rate: 10_000, hard_rate: 50_000, in_flight: 7 };
     assert_eq!((first.limits, last.limits), (limits, limits));
     let none = SessionLimits { rate: u32::MAX, hard_rate: u32::MAX, in_flight: 4_096 };
-    assert_eq!(cluster.sessions[0].limits, none, "0 is no limit");
-    assert!(cluster.fix.max_connections > cluster.sessions.len());
+    assert_eq!(cluster.venue().sessions[0].limits, none, "0 is no limit");
+    assert!(cluster.fix.max_connections > cluster.venue().sessions.len());
 }
 
 #[test]
@@ -732,7 +734,7 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
     };
     let publisher = |fields: &str| node("publisher", &format!("feed = \"239.255.42.77:31077\"\n{fields}"));
     let cluster = publisher("feed_format = \"wide\"\nmarket_fix = \"[::]:9880\"").unwrap();
-    let settings = cluster.publisher_settings(cluster.node("p").unwrap());
+    let settings = cluster.node("p").unwrap().publisher;
     assert_eq!(settings.feed_format, node::configuration::FeedFormat::Wide);
     assert_eq!((settings.market_fix, settings.market_fix_tls), ("[::]:9880".parse().ok(), None));
     for (rejected, why) in [
@@ -751,9 +753,33 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
 #[test]
 fn the_maximum_age_of_an_order_follows_the_failover_timeout_unless_it_is_given() {
     let limit =
-        |timing: &str| with(&format!("[timing]\n{timing}")).map(|cluster| cluster.extensions.max_order_age);
+        |timing: &str| with(&format!("[timing]\n{timing}")).map(|cluster| cluster.timing.max_order_age);
     assert_eq!(limit(""), Ok(Nanos::from_millis(2_000)));
     assert_eq!(limit("failover = \"1s\""), Ok(Nanos::from_millis(5_000)));
     assert_eq!(limit("max_order_age = \"300ms\""), Ok(Nanos::from_millis(300)));
     assert!(limit("max_order_age = \"1ms\"").unwrap_err().contains("max_order_age must be at least 10ms"));
+}
+
+#[test]
+fn a_misspelt_key_of_the_exchange_is_named_with_its_line_and_the_right_spelling() {
+    for (more, right) in [
+        ("[web]\nmax_key_rat = 5", "max_key_rate"),
+        ("[ids]\nmemry = \"2MiB\"", "memory"),
+        ("[[instrumnt]]", "instrument"),
+    ] {
+        let line = format!("{}\n{more}", default_text()).lines().count();
+        let error = with(more).unwrap_err();
+        assert!(
+            error.contains(&format!("line {line}")) && error.contains(&format!("did you mean `{right}`?")),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_change_of_the_venue_leaves_the_clones_of_the_configuration_alone() {
+    let original = with("").unwrap();
+    let mut changed = original.clone();
+    changed.venue_mut().instruments.clear();
+    assert!(changed.venue().instruments.is_empty() && !original.venue().instruments.is_empty());
 }

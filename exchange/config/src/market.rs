@@ -1,6 +1,6 @@
 //! The initial currencies, participants, accounts and sessions of a new exchange.
 
-use crate::configuration::Configuration;
+use crate::Venue;
 use ::calendar::SessionSchedule;
 use wire::terms::{CancelOnDisconnect, MassScope, Permission, RiskLimits};
 use wire::{
@@ -126,7 +126,7 @@ pub struct SessionLimits {
     pub in_flight: u32,
 }
 
-impl Configuration {
+impl Venue {
     /// The default account for a session's orders: its participant's account with the lowest id.
     #[must_use]
     pub fn account_of(&self, session: &SessionEntry) -> Option<AccountId> {

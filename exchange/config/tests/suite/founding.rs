@@ -2,7 +2,7 @@
 //! that define them.
 
 use crate::common::{default_text, parse, with_market};
-use node::FoundingCommand;
+use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
 use wire::command::*;
 use wire::frame::{self, Origin};
 use wire::*;
@@ -75,7 +75,7 @@ fn drop_copies_are_founded_last() {
         with_market(&MARKET.replace("comp_id = \"B\"", &format!("comp_id = \"B\"\ndrop_copy = {drop_copy}")))
     };
     let all = "{ participants = [7], accounts = [70], sessions = [\"A\"] }";
-    let founding = with_drop_copy(all).unwrap().founding();
+    let founding = with_drop_copy(all).unwrap().venue().founding();
     let copied = |(scope, subject)| {
         let (session, copies, reserved) = (SessionId(2), DropCopy::Given, [0; 2]);
         FoundingCommand::DropCopy(SetDropCopy {
@@ -108,7 +108,7 @@ fn restrictions_are_founded_after_the_accounts_and_participants_that_they_concer
         "limits = [",
         "permissions = [{ symbol = \"ABC\", may = \"close-only\" }, { may = \"nothing\" }]\nlimits = [",
     );
-    let founding = with_market(&market).unwrap().founding();
+    let founding = with_market(&market).unwrap().venue().founding();
     let may = |instrument, permission| {
         let (account, reserved) = (AccountId(70), [0; 7]);
         FoundingCommand::Permission(SetPermission {
@@ -131,7 +131,7 @@ fn restrictions_are_founded_after_the_accounts_and_participants_that_they_concer
         may(InstrumentId::ALL, Permission::Nothing),
     ];
     assert_eq!(founding[founding.len() - 3..], last);
-    assert_eq!(founding.len(), with_market(MARKET).unwrap().founding().len() + 3);
+    assert_eq!(founding.len(), with_market(MARKET).unwrap().venue().founding().len() + 3);
     for (from, to, why) in [
         ("symbol = \"ABC\", may", "symbol = \"XYZ\", may", "no [[instrument]] has the symbol \"XYZ\""),
         ("{ may = \"nothing\" }", "{ symbol = \"ABC\", may = \"trade\" }", "this permission is given twice"),
@@ -144,7 +144,7 @@ fn restrictions_are_founded_after_the_accounts_and_participants_that_they_concer
 
 #[test]
 fn each_founding_command_refers_only_to_what_an_earlier_one_defines() {
-    let founding = with_market(MARKET).unwrap().founding();
+    let founding = with_market(MARKET).unwrap().venue().founding();
     let abc = InstrumentTerms {
         currency: CurrencyId(3),
         checks: Checks::Risk,
@@ -220,6 +220,7 @@ fn founding_commands_are_written_as_commands_that_no_gateway_may_send() {
     };
     let kinds: Vec<CommandKind> = with_market(MARKET)
         .unwrap()
+        .venue()
         .founding()
         .iter()
         .map(|founding| {
@@ -253,21 +254,26 @@ fn founding_commands_are_written_as_commands_that_no_gateway_may_send() {
 fn the_default_account_of_a_session_is_the_lowest_one_of_its_participant() {
     let market = format!("{MARKET}\n[[account]]\nid = 5\nparticipant = 7\n");
     let cluster = with_market(&market).unwrap();
-    let accounts: Vec<_> = cluster.sessions.iter().map(|session| cluster.account_of(session)).collect();
+    let accounts: Vec<_> =
+        cluster.venue().sessions.iter().map(|session| cluster.venue().account_of(session)).collect();
     assert_eq!(accounts, [Some(AccountId(5)), None]);
 }
 
 #[test]
 fn the_default_accounts_hold_every_currency_and_every_instrument() {
     let cluster = parse(&default_text()).unwrap();
-    let accounts: Vec<_> =
-        cluster.sessions.iter().map(|session| cluster.account_of(session).unwrap().0).collect();
+    let accounts: Vec<_> = cluster
+        .venue()
+        .sessions
+        .iter()
+        .map(|session| cluster.venue().account_of(session).unwrap().0)
+        .collect();
     assert_eq!(accounts, [1, 2]);
-    for account in &cluster.accounts {
-        assert_eq!(account.money.len(), cluster.currencies.len());
-        assert_eq!(account.shares.len(), cluster.instruments.len());
+    for account in &cluster.venue().accounts {
+        assert_eq!(account.money.len(), cluster.venue().currencies.len());
+        assert_eq!(account.shares.len(), cluster.venue().instruments.len());
     }
-    assert!(cluster.instruments.iter().all(|terms| terms.checks == Checks::Funds));
+    assert!(cluster.venue().instruments.iter().all(|terms| terms.checks == Checks::Funds));
 }
 
 #[test]
@@ -409,7 +415,7 @@ fn quantities_have_the_decimals_of_their_instrument() {
         .replace("tick = 5", "tick = 5\nquantity_decimals = 2\nlot = \"0.05\"")
         .replace("qty = 9 ", "qty = 0.5 ")
         .replace("order_qty = 1,", "order_qty = \"0.1\",");
-    let founded = with_market(&market).unwrap().founding();
+    let founded = with_market(&market).unwrap().venue().founding();
     let terms = founded.iter().find_map(|founding| match founding {
         FoundingCommand::Instrument(body) => Some(body.terms),
         _ => None,
@@ -430,7 +436,7 @@ fn quantities_have_the_decimals_of_their_instrument() {
 
 #[test]
 fn founding_needs_room_for_all_its_commands_among_the_uncommitted_frames() {
-    let founded = with_market(MARKET).unwrap().founding().len();
+    let founded = with_market(MARKET).unwrap().venue().founding().len();
     let with_room = |room: usize| with_market(&format!("{MARKET}\n[rings]\nuncommitted = {room}\n"));
     let error = with_room(founded + 2).unwrap_err();
     assert!(error.contains("takes 10 commands at once: uncommitted must be at least 13"), "{error}");
@@ -440,7 +446,7 @@ fn founding_needs_room_for_all_its_commands_among_the_uncommitted_frames() {
 #[test]
 fn the_documented_market_is_valid() {
     let market = include_str!("../../../../deploy/examples/market.toml");
-    assert_eq!(with_market(market).unwrap().founding().len(), 14);
+    assert_eq!(with_market(market).unwrap().venue().founding().len(), 14);
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Validates the `[[instrument]]` entries.
 
 use super::market::{CurrencyEntry, ParticipantEntry};
-use crate::configuration::ConfigurationError;
-use crate::configuration::raw::{self, File};
-use crate::configuration::source::{SourceFile, ascii};
-use crate::quantity::parse_scaled;
+use crate::parse_scaled;
+use crate::raw::{self, File};
+use node::ConfigurationError;
+use node::configuration::{SourceFile, ascii};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::market::{Fees, MarketTerms, TickBand};
 use wire::terms::{Bands, Checks, InstrumentTerms, LeadMarketMaker, MAX_QUANTITY_DECIMALS, Phase, Purpose};

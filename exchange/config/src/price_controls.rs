@@ -1,9 +1,10 @@
 //! Validates instruments' price corridors and the settings for ending auctions.
 
-use crate::configuration::ConfigurationError;
-use crate::configuration::raw::{self, File};
-use crate::configuration::source::SourceFile;
-use crate::quantity::{Duration, parse_scaled};
+use crate::parse_scaled;
+use crate::raw::{self, File};
+use node::ConfigurationError;
+use node::configuration::SourceFile;
+use node::quantity::Duration;
 use std::collections::BTreeMap;
 use wire::auction::{Corridor, PriceControls};
 use wire::{InstrumentId, Nanos};

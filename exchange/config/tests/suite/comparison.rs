@@ -2,8 +2,9 @@
 //! defined.
 
 use crate::common::with_market;
-use node::configuration::{Comparison, Contradiction, Definitions, Entry};
-use node::{Configuration, FoundingCommand};
+use exchange_config::{
+    Comparison, Contradiction, Definitions, Entry, ExchangeConfiguration as _, FoundingCommand, Venue,
+};
 use wire::frame::Origin;
 use wire::{Command, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, ParticipantId, SessionId, SourceSeq};
 
@@ -60,8 +61,8 @@ checks = "funds"
 algorithm = "pro-rata"
 "#;
 
-fn configured(market: &str) -> Configuration {
-    with_market(market).unwrap()
+fn configured(market: &str) -> Venue {
+    with_market(market).unwrap().venue().clone()
 }
 
 fn apply(log: &mut Definitions, commands: &[FoundingCommand]) {
@@ -92,11 +93,11 @@ fn founded_with_comp_ids(market: &str) -> Definitions {
     log
 }
 
-fn set_comp_ids(log: &mut Definitions, configuration: &Configuration) {
-    configuration.compare(log).names.iter().for_each(|name| log.handle_command(&Command::NameSession(name)));
+fn set_comp_ids(log: &mut Definitions, venue: &Venue) {
+    venue.compare(log).names.iter().for_each(|name| log.handle_command(&Command::NameSession(name)));
 }
 
-fn changed(changes: &[(&str, &str)]) -> Configuration {
+fn changed(changes: &[(&str, &str)]) -> Venue {
     let mut market = MARKET.to_owned();
     for (from, to) in changes {
         assert!(market.contains(from), "the market no longer holds {from:?}");

@@ -1,8 +1,7 @@
 //! The founding commands, which initialize a new exchange by defining the configured currencies,
 //! participants, accounts, sessions and instruments in the log.
 
-use crate::Configuration;
-use crate::configuration::Entry;
+use crate::{Entry, Venue};
 use wire::command::{
     AssignSession, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, EngineLimit,
     MoveMoney, MoveShares, RaiseLimit, SetDropCopy, SetLimits, SetPermission, SetVerification,
@@ -83,7 +82,7 @@ fn founding_act() -> OperatorAction {
     }
 }
 
-impl Configuration {
+impl Venue {
     /// The commands that set a new exchange's limits. Since rules version 4 they precede the other founding
     /// commands.
     #[must_use]
@@ -102,9 +101,8 @@ impl Configuration {
     pub fn founding_attachments(&self, command: &FoundingCommand) -> AttachmentBuffer {
         let FoundingCommand::Instrument(body) = command else { return AttachmentBuffer::default() };
         let id = body.terms.instrument;
-        let mut attached =
-            self.extensions.price_controls.get(&id).map(AttachmentBuffer::of).unwrap_or_default();
-        self.extensions.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
+        let mut attached = self.price_controls.get(&id).map(AttachmentBuffer::of).unwrap_or_default();
+        self.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
         attached
     }
 
@@ -114,7 +112,7 @@ impl Configuration {
         self.founding_by(founding_act())
     }
 
-    /// Like [`Configuration::founding`], but attributes the commands to the given operator and reason.
+    /// Like [`Venue::founding`], but attributes the commands to the given operator and reason.
     #[must_use]
     pub fn founding_by(&self, act: OperatorAction) -> Vec<FoundingCommand> {
         let currencies = self.currencies.iter().map(|entry| {

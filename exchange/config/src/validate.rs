@@ -1,0 +1,98 @@
+//! Validates the exchange's tables, each after the tables that it refers to.
+
+use crate::calendar::calendar;
+use crate::instruments::{instruments, markets};
+use crate::price_controls::price_controls;
+use crate::web::web;
+use crate::{EngineLimits, Ids, Venue, parties, raw};
+use node::configuration::SourceFile;
+use node::{Configuration, ConfigurationError};
+use wire::ParticipantId;
+
+/// The number of frames that the first epoch needs besides the founding commands, which define the configured
+/// market: one each to start the epoch, set the rules version and open the epoch.
+const EPOCH_START_FRAMES: usize = 3;
+
+/// The minimum value of `ids.memory`, in bytes.
+const MIN_ID_MEMORY_BYTES: u64 = 1 << 20;
+
+/// Adds the exchange's settings to the cluster's configuration.
+pub(crate) fn complete(
+    source: &SourceFile<'_>,
+    configuration: &mut Configuration,
+) -> Result<(), ConfigurationError> {
+    let file: raw::File = source.keys()?;
+    let venue = venue(source, &file)?;
+    check_founding(source, &venue, configuration)?;
+    if file.fix.max_connections.is_none() {
+        configuration.fix.max_connections += venue.sessions.len();
+    }
+    configuration.set_application(venue);
+    Ok(())
+}
+
+fn venue(source: &SourceFile<'_>, file: &raw::File) -> Result<Venue, ConfigurationError> {
+    let currencies = parties::currencies(source, file)?;
+    let participants = parties::participants(source, file)?;
+    let sessions = parties::sessions(source, file, &participants)?;
+    let instruments = instruments(source, file, &currencies, &participants)?;
+    let accounts = parties::accounts(source, file, &currencies, &participants, &instruments)?;
+    let markets = markets(source, file, &currencies, &instruments)?;
+    let created_sessions = parties::created_sessions(file);
+    let price_controls = price_controls(source, file)?;
+    let participant_entries = file.participant.iter().map(|entry| entry.get_ref());
+    let self_trade = participant_entries.map(|raw| (ParticipantId(raw.id), raw.self_trade.into()));
+    Ok(Venue {
+        engine: EngineLimits {
+            instruments: file.engine.instruments,
+            sessions: file.engine.sessions,
+            resting_orders: file.engine.resting_orders,
+            levels: file.engine.levels,
+            names: file.engine.names,
+            participants: file.engine.participants,
+            accounts: file.engine.accounts,
+            currencies: file.engine.currencies,
+            holdings: file.engine.holdings,
+            trades: file.engine.trades,
+        },
+        ids: ids(source, &file.ids)?,
+        web: web(source, &file.web)?,
+        calendar: calendar(source, file, &price_controls)?,
+        currencies,
+        participants,
+        accounts,
+        sessions,
+        instruments,
+        price_controls,
+        markets,
+        created_sessions,
+        self_trade: self_trade.collect(),
+        customer_self_trade: file.customers.as_ref().map(|customers| customers.self_trade.into()),
+    })
+}
+
+fn ids(source: &SourceFile<'_>, ids: &raw::Ids) -> Result<Ids, ConfigurationError> {
+    if ids.memory.0 < MIN_ID_MEMORY_BYTES {
+        let reason = "memory must be at least 1MiB, or every new order reads the disk";
+        return Err(source.error_in("ids", "memory", reason));
+    }
+    Ok(Ids { memory: usize::try_from(ids.memory.0).unwrap_or(usize::MAX) })
+}
+
+fn check_founding(
+    source: &SourceFile<'_>,
+    venue: &Venue,
+    configuration: &Configuration,
+) -> Result<(), ConfigurationError> {
+    let founding = venue.founding().len();
+    // The sequencer emits the first epoch's initial frames and all founding commands in one go, so they must
+    // fit in the window of uncommitted frames.
+    if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
+        let reason = format!(
+            "initializing this exchange takes {founding} commands at once: uncommitted must be at least {}",
+            founding + EPOCH_START_FRAMES
+        );
+        return Err(source.error_in("rings", "uncommitted", reason));
+    }
+    Ok(())
+}

@@ -9,11 +9,8 @@
 //! hot engine and its successor then multicast, and speculate, only while a reader requests it.
 //!
 //! - [`node`] receives the sequenced stream, drives a replica, and publishes its events.
-//! - [`snapshot`] writes snapshot files while the engine keeps running, uploads them to the loggers, and
-//!   rebuilds the state at a past point in time.
+//! - [`snapshot`] writes snapshot files while the engine keeps running, and uploads them to the loggers.
 //! - `service` opens the sockets, files and threads of an engine.
-//! - The default feature `exchange` re-exports the `exchange` crate (`exchange/core`), and `run` uses it as
-//!   the machine. Code that needs only the exchange should depend on that crate directly.
 //!
 //! # Invariants
 //!
@@ -43,10 +40,6 @@
 pub mod node;
 pub mod snapshot;
 
-#[cfg(feature = "exchange")]
-mod of_exchange;
-#[cfg(feature = "exchange")]
-mod renamed;
 mod service;
 
 pub use self::node::dispute_replay;
@@ -57,8 +50,5 @@ pub use self::node::{
     NoHistorySource, PoisonCommand, PoisonFile, PoisonFileError, PoisonInMemory, PoisonStore, Poisoned,
     ReceiverAgent, ReceivingThread, RememberedDigests, ReplayRequest, SharedMatcher, StateFetcher,
 };
-pub use app;
 pub use service::{open_machine, run_machine};
 pub use snapshot::{ForkSnapshotWriter, NoSnapshotWriter, SnapshotOutcome, SnapshotUploader};
-#[cfg(feature = "exchange")]
-pub use {of_exchange::*, renamed::*};

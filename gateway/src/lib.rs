@@ -1,8 +1,7 @@
 //! The gateway connects clients to the cluster: it forwards their requests to the leading sequencer and
 //! delivers the engines' events once they are committed.
 //!
-//! The application's [`Frontend`] implements the client protocol. With the default feature `exchange`, the
-//! exchange's frontend is re-exported here.
+//! The application's [`Frontend`] implements the client protocol.
 //!
 //! | file | job |
 //! |---|---|
@@ -56,13 +55,4 @@ pub use crate::link::GatewayPorts;
 pub use crate::node::{ClientOutput, GatewayNode};
 pub use crate::service::open;
 pub use crate::settings::{GatewaySettings, SequencerAddresses};
-#[cfg(feature = "exchange")]
-pub use exchange_frontend::*;
 pub use frontend::*;
-
-/// Calls [`open`] with the exchange's frontend. Instantiating the generic code in this crate keeps it
-/// optimized even when the calling program is not.
-#[cfg(feature = "exchange")]
-pub fn open_exchange(started: &::node::Started) -> anyhow::Result<Box<dyn ::node::Service>> {
-    open(started, ExchangeFrontend::open)
-}

@@ -32,6 +32,7 @@ impl DigestHistory {
     }
 
     /// Records the running digest after executing frame `seq`.
+    #[inline]
     pub(crate) fn set(&self, seq: Seq, digest: Digest) {
         self.slots[self.slot(seq)].store(digest.0, Ordering::Relaxed);
     }
@@ -40,6 +41,7 @@ impl DigestHistory {
     ///
     /// `range` must read the writer's latest published range under the lock that the writer uses to publish
     /// it. The writer must not start a state rebuild during this call.
+    #[inline]
     pub(crate) fn get(&self, seq: Seq, range: &dyn Fn() -> DigestRange) -> Option<Digest> {
         let DigestRange { first, last } = range();
         if seq < first || seq > last {
@@ -66,10 +68,12 @@ impl DigestHistory {
 
     /// Whether the slot of frame `seq` is certainly not yet overwritten, given that the writer has published
     /// frames up to `last`.
+    #[inline]
     fn is_retained(&self, seq: Seq, last: Seq) -> bool {
         seq.0 + self.slots.len() as u64 > last.0 + MAX_UNREPORTED_FRAMES
     }
 
+    #[inline]
     fn slot(&self, seq: Seq) -> usize {
         // The cast may truncate, but the power-of-two mask discards those high bits anyway.
         seq.0 as usize & (self.slots.len() - 1)

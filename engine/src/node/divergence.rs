@@ -198,6 +198,7 @@ impl DivergenceMonitor {
     }
 
     /// When the running replay must next be polled.
+    #[inline]
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         self.poll_at
     }

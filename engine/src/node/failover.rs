@@ -206,11 +206,13 @@ impl FailoverState {
 
     /// Records a duty cycle. If the previous one was more than `usual_gap` ago, this engine may have executed a
     /// long command, so the hot engine gets extra time to finish it too.
+    #[inline]
     pub fn handle_cycle(&mut self, now: Nanos, usual_gap: Nanos) {
         self.takeover.observe(now, usual_gap);
     }
 
     /// Handles a heartbeat of the leading sequencer.
+    #[inline]
     pub fn handle_leader(&mut self, now: Nanos) {
         // A host or network stall that silenced the sequencer may have silenced the hot engine too. Restart
         // the takeover timeout; otherwise a takeover would depend on whose heartbeat arrives first after the
@@ -225,6 +227,7 @@ impl FailoverState {
     /// Returns `None` if this engine is not the successor, is not ready, has seen no heartbeat in this term,
     /// or is partitioned from the sequencer.
     #[must_use]
+    #[inline]
     pub fn takeover_at(&self) -> Option<Nanos> {
         let last = self.last_heartbeat.filter(|_| self.ready && !self.is_hot())?;
         let cut_off = self.checked_at > self.leader_heartbeat_at.saturating_add(self.timeouts.leader);
@@ -234,6 +237,7 @@ impl FailoverState {
 
     /// Takes over if the hot engine has timed out, and returns the announcement to broadcast. The caller must
     /// first handle all messages received by `now`, so that no heartbeat is overlooked.
+    #[inline]
     pub fn poll_takeover(&mut self, now: Nanos) -> Option<HotEngine> {
         self.checked_at = now;
         if self.takeover_at().is_none_or(|takeover_at| now < takeover_at) {
@@ -287,18 +291,21 @@ impl FailoverState {
 
     /// Whether this process is the hot engine in the highest known term.
     #[must_use]
+    #[inline]
     pub fn is_hot(&self) -> bool {
         self.hot.is_some_and(|hot| (hot.engine, hot.token) == (self.node, self.token))
     }
 
     /// Whether this engine is designated to take over if the hot engine fails.
     #[must_use]
+    #[inline]
     pub fn is_successor(&self) -> bool {
         self.hot.is_some_and(|hot| hot.successor == Some(self.node))
     }
 
     /// The highest known term.
     #[must_use]
+    #[inline]
     pub fn term(&self) -> Term {
         self.hot.map_or(Term(0), |hot| hot.term)
     }
@@ -328,12 +335,14 @@ impl FailoverState {
 
     /// Sets whether execution is blocked, either by the check for commands that make engines panic or because
     /// no logger has the next frame. A blocked engine becomes not ready at the next `handle_progress`.
+    #[inline]
     pub fn set_blocked(&mut self, is_blocked: bool) {
         self.is_blocked = is_blocked;
     }
 
     /// Updates readiness from the lag between `applied`, the last executed frame, and `known`, the last frame
     /// known to be in the cluster's log. Returns true if readiness changed.
+    #[inline]
     pub fn handle_progress(&mut self, applied: Seq, known: Seq) -> bool {
         let bound = if self.ready { MAX_LAG_WHILE_READY } else { MAX_LAG_TO_BECOME_READY };
         let ready =
@@ -347,6 +356,7 @@ impl FailoverState {
 
     /// Whether the engine has caught up enough to take over.
     #[must_use]
+    #[inline]
     pub fn is_ready(&self) -> bool {
         self.ready
     }

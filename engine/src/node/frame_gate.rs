@@ -82,6 +82,7 @@ impl FrameGate {
 
     /// Advances the commit position from a leader's heartbeat. If the heartbeat starts a newer epoch, returns
     /// the sequence number to subscribe from.
+    #[inline]
     pub fn handle_leading(&mut self, leading: &LeaderHeartbeat) -> Option<Seq> {
         if leading.epoch < self.epoch || leading.epoch == self.epoch && leading.nonce != self.nonce {
             return None;
@@ -110,6 +111,7 @@ impl FrameGate {
 
     /// Advances the commit index to `committed`, which the commit rule has yielded in the current epoch. Returns
     /// whether it was lower.
+    #[inline]
     pub fn handle_acknowledged(&mut self, committed: Seq) -> bool {
         let advances = committed > self.commit_index;
         if advances {
@@ -127,6 +129,7 @@ impl FrameGate {
 
     /// The last executed position that is known to be in the current epoch's log.
     #[must_use]
+    #[inline]
     pub fn verified(&self) -> Position {
         match self.compared {
             0 => self.last_committed,
@@ -136,6 +139,7 @@ impl FrameGate {
 
     /// Decides what to do with the next frame of the stream, without advancing the gate.
     #[must_use]
+    #[inline]
     pub fn check(&self, frame: &Frame<'_>) -> GateDecision {
         let here = frame.position();
         let before = self.verified();
@@ -156,6 +160,7 @@ impl FrameGate {
     }
 
     /// Advances past the frame at `here`, after the caller has acted on an `Execute` or `Skip` decision.
+    #[inline]
     pub fn handle_taken(&mut self, here: Position) {
         if self.speculative_positions.is_empty() && here.seq <= self.commit_index {
             self.last_committed = here;
@@ -176,6 +181,7 @@ impl FrameGate {
     /// Whether all commands of a frame are the next to execute, and are committed. They then need no
     /// [`FrameGate::check`], and one call of [`FrameGate::handle_taken`] advances past them all.
     #[must_use]
+    #[inline]
     pub fn is_next_committed(&self, frame: &Frame<'_>) -> bool {
         self.speculative_positions.is_empty()
             && frame.position().seq <= self.commit_index
@@ -208,18 +214,21 @@ impl FrameGate {
 
     /// The first frame to subscribe to.
     #[must_use]
+    #[inline]
     pub fn next(&self) -> Seq {
         self.verified().seq.next()
     }
 
     /// The last position that the leader has reported as committed.
     #[must_use]
+    #[inline]
     pub fn committed(&self) -> Position {
         self.committed
     }
 
     /// Stops tracking speculatively executed frames once they are known to be in the current epoch's log and
     /// have committed, since no later epoch can discard them.
+    #[inline]
     fn advance_committed(&mut self) {
         while self.compared > 0
             && let Some(&position) = self.speculative_positions.front()
@@ -233,30 +242,35 @@ impl FrameGate {
 
     /// The epoch being followed, or 0 before the first leader heartbeat.
     #[must_use]
+    #[inline]
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
     /// The last executed position that is known to be committed.
     #[must_use]
+    #[inline]
     pub fn last_committed(&self) -> Position {
         self.last_committed
     }
 
     /// The last executed position.
     #[must_use]
+    #[inline]
     pub fn last_taken(&self) -> Position {
         self.speculative_positions.back().copied().unwrap_or(self.last_committed)
     }
 
     /// The number of executed frames that are not known to be committed.
     #[must_use]
+    #[inline]
     pub fn uncommitted(&self) -> usize {
         self.speculative_positions.len()
     }
 
     /// The engine's catch-up target: the later of the epoch's parent and the leader's commit position.
     #[must_use]
+    #[inline]
     pub fn known_committed(&self) -> Seq {
         self.parent.seq.max(self.committed.seq)
     }

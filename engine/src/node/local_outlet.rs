@@ -35,6 +35,7 @@ impl LocalOutlet {
     /// Returns the current audience. `is_active` says whether the rules have local events, and `is_requested`
     /// whether a request has just arrived. Their activation counts as a request, because readers must first
     /// learn that they have to ask.
+    #[inline]
     pub(super) fn audience(&mut self, now: Nanos, is_active: bool, is_requested: bool) -> Audience {
         let running = self.requested_until.filter(|_| !is_requested);
         self.requested_until = is_active.then(|| running.unwrap_or(now.saturating_add(self.timing.lease())));
@@ -67,12 +68,14 @@ impl DigestSchedule {
     }
 
     /// When the digest at `position` is to be announced, unless that has been done.
+    #[inline]
     pub(super) fn due_at(&self, position: Position) -> Option<Nanos> {
         (position != self.announced).then_some(self.next_at)
     }
 
     /// Call this in each cycle in which an announcement is due, and send it if the result is true. It waits for
     /// one cycle, so that a gateway on the same thread answers its clients first.
+    #[inline]
     pub(super) fn poll(&mut self, now: Nanos, position: Position) -> bool {
         self.is_deferred = !self.is_deferred;
         if !self.is_deferred {

@@ -46,6 +46,7 @@ impl QuarantineFilter {
 
     /// Decides whether to execute or skip the frame at `at`. Returns `None` if the engine must wait, because
     /// the quarantine list is unknown or the frame is the poison command.
+    #[inline]
     pub(super) fn check(&mut self, at: Position) -> Option<Disposition> {
         let quarantined = self.quarantined.as_ref()?;
         if quarantined.contains(&at) {
@@ -57,6 +58,7 @@ impl QuarantineFilter {
     }
 
     /// Whether no command after `last` needs [`QuarantineFilter::check`], because none is quarantined or poison.
+    #[inline]
     pub(super) fn is_clear_after(&self, last: Seq) -> bool {
         self.poison.is_none()
             && self
@@ -66,6 +68,7 @@ impl QuarantineFilter {
     }
 
     /// Records that the commands with these sequence numbers were handed to the matching thread.
+    #[inline]
     pub(super) fn handle_passed(&mut self, generation: u32, first: Seq, last: Seq) {
         if generation != self.generation {
             (self.generation, self.passed) = (generation, None);
@@ -78,6 +81,7 @@ impl QuarantineFilter {
     /// Records that a frame was handed to the matching thread. Returns true if it is a `Quarantine` frame for
     /// a command that the engine has already executed since its last state rebuild, in which case the state
     /// must be rebuilt again.
+    #[inline]
     pub(super) fn handle_taken(
         &mut self,
         generation: u32,
@@ -132,6 +136,7 @@ impl QuarantineFilter {
     /// Whether the engine is unable to execute up to frame `known`. That is the case until the supervisors
     /// have sent the quarantine list, and while a command that made the engine panic lies at or before
     /// `known` and is not quarantined.
+    #[inline]
     pub(super) fn is_blocked(&self, known: Seq) -> bool {
         let listed =
             |at: &Position| self.quarantined.as_ref().is_some_and(|quarantined| quarantined.contains(at));

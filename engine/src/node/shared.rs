@@ -66,6 +66,7 @@ pub(crate) enum DigestAgreement {
 
 impl DigestAgreement {
     /// Whether the state after frame `seq` is trusted enough to be published as a snapshot.
+    #[inline]
     pub(crate) fn covers(self, seq: Seq) -> bool {
         match self {
             Self::Disputed => false,

@@ -2,16 +2,8 @@
 
 #[allow(unsafe_code)]
 mod fork;
-#[cfg(feature = "exchange")]
-mod released;
 mod writer;
 
 pub use engine_state::snapshots;
 pub use fork::ForkSnapshotWriter;
 pub use writer::{NoSnapshotWriter, SnapshotOutcome, SnapshotUploader};
-#[cfg(feature = "exchange")]
-pub use {
-    engine_state::{Moment, PointInTimeError, PointInTimeReplay, snapshot_file},
-    exchange::snapshot::*,
-    released::SnapshotWriter,
-};

@@ -47,7 +47,7 @@ impl<M> SnapshotTaker<M> for NoSnapshotWriter {
 /// work blocks, so it runs on a separate thread.
 #[derive(Debug)]
 pub struct SnapshotUploader<W> {
-    pub(super) writer: W,
+    writer: W,
     finished: Sender<Seq>,
 }
 
@@ -71,7 +71,7 @@ impl<W> SnapshotUploader<W> {
         Ok(Self { writer, finished })
     }
 
-    pub(super) fn upload(&self, outcome: &SnapshotOutcome) {
+    fn upload(&self, outcome: &SnapshotOutcome) {
         if outcome.kept.is_ok() {
             // Sending fails only if the upload thread has panicked. The snapshot is still in the local store.
             let _ = self.finished.send(outcome.at.seq);

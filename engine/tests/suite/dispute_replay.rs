@@ -2,13 +2,14 @@
 
 use crate::harness::archive::Archive;
 use crate::harness::{NODE, TOKEN, position};
+use app::Replica;
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
-use engine::app::Replica;
 use engine::dispute_replay::ReplayStep;
 use engine::{
-    DisputeReplay, DisputeReplayError, DisputeReplayThread, DisputeReplayer, Exchange, HistorySource,
+    DisputeReplay, DisputeReplayError, DisputeReplayThread, DisputeReplayer, HistorySource,
     RememberedDigests, ReplayRequest,
 };
+use exchange::Exchange;
 use node::Clock;
 use std::time::Duration;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
@@ -28,7 +29,7 @@ fn history() -> Vec<Vec<u8>> {
 }
 
 /// The state after these frames, one of which may be left out, and the digest behind each of them.
-fn executed(frames: &[Vec<u8>], skipped: Option<usize>) -> (Replica<engine::Exchange>, Vec<Digest>) {
+fn executed(frames: &[Vec<u8>], skipped: Option<usize>) -> (Replica<exchange::Exchange>, Vec<Digest>) {
     let mut replica = TestVenue::blank(LIMITS).replica;
     let mut digests = Vec::new();
     for (at, bytes) in frames.iter().enumerate() {

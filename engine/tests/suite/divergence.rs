@@ -7,11 +7,11 @@ use crate::harness;
 use crate::harness::archive::{Archive, RecordingSnapshotWriter};
 use crate::harness::history::{opening, start_epoch};
 use crate::harness::{HEARTBEAT_INTERVAL, NODE, OTHER, Rig, Setup, TOKEN, position};
+use app::Replica;
 use cluster::{
     Dispute, DisputedDigest, Disputes, DivergencePoint, EngineMode, FencedEngine, Message, NodeHeartbeat,
     ReplayFinding, Role,
 };
-use engine::Replica;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{Side, Snapshot, SnapshotReason};
 use wire::{Digest, Frame, Incarnation, Nanos, NodeId, Position, Term};
@@ -38,7 +38,7 @@ fn snapshot(log: &mut Log) -> Vec<u8> {
 }
 
 /// The state after this history.
-fn alone(history: &[Vec<u8>]) -> Replica<engine::Exchange> {
+fn alone(history: &[Vec<u8>]) -> Replica<exchange::Exchange> {
     let mut replica = TestVenue::blank(LIMITS).replica;
     for bytes in history {
         replica.apply(&Frame::read(bytes).expect("whole")).expect("follows");
@@ -478,8 +478,8 @@ fn confirmed_positions_are_void_after_an_engine_has_rebuilt_its_state() {
 #[cfg(lockstep_planted)]
 mod planted {
     use super::*;
+    use app::PlantedMisreading;
     use engine::FencedTwice;
-    use engine::misreading::PlantedMisreading;
 
     /// The index of the order that a planted engine misreads.
     const MISREAD_AT: usize = 15;

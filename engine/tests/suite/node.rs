@@ -4,9 +4,10 @@
 use crate::harness;
 use crate::harness::history::{opening, opening_under, start_epoch};
 use crate::harness::{NAMES, NODE, OTHER, Rig, TOKEN, position};
+use app::MARK_EVERY;
 use bus::{Session, StreamKind};
 use cluster::Message;
-use engine::{EngineNode, MARK_EVERY, MatchingThread, ReceivingThread, SharedMatcher};
+use engine::{EngineNode, MatchingThread, ReceivingThread, SharedMatcher};
 use node::Duty;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{Side, Tick};
@@ -44,7 +45,7 @@ fn events_of(epoch: u32) -> Session {
 
 /// A warm engine that has executed ten committed frames and has received five uncommitted ones.
 fn warm() -> (Rig, Log, Vec<Vec<u8>>) {
-    warm_under(engine::RULES)
+    warm_under(exchange::RULES)
 }
 
 fn warm_under(rules: Rules) -> (Rig, Log, Vec<Vec<u8>>) {

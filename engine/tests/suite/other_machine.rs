@@ -97,7 +97,7 @@ fn it_executes_publishes_and_continues_from_a_snapshot() {
         snapshots::write_to(before.machine(), &before.checkpoint(), CLUSTER, Cursor::new(Vec::new()))
             .unwrap();
     let open = || SnapshotReader::open(&file.get_ref()[..]).unwrap();
-    let of_exchange = snapshots::read::<engine::Exchange>(open(), &engine::Limits::default(), CLUSTER);
+    let of_exchange = snapshots::read::<exchange::Exchange>(open(), &exchange::Limits::default(), CLUSTER);
     assert!(matches!(of_exchange, Err(Unusable::OtherMachine { found: 1000 })));
     let mut restored: Replica<Lengths> = snapshots::read(open(), &(), CLUSTER).unwrap();
     let later = trades(&mut log, "l", 5);

@@ -2,7 +2,8 @@
 
 use crate::harness::history::{opening, start_epoch};
 use crate::harness::{NODE, Rig, TOKEN, position};
-use engine::{PoisonCommand, PoisonInMemory, PoisonStore, Replica};
+use app::Replica;
+use engine::{PoisonCommand, PoisonInMemory, PoisonStore};
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::Side;

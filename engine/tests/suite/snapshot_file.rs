@@ -1,9 +1,11 @@
 //! A replica restored from a file continues exactly like the one that wrote it. Files that this engine cannot use are
 //! refused with the reason.
 
+use app::{EventSink, Mark, Replica};
 use archive::{HEAD_LEN, SnapshotFault, SnapshotHead, SnapshotMetadata, SnapshotReader, SnapshotStore};
-use engine::snapshot_file::{self, UnusableSnapshot};
-use engine::{EventSink, Exchange, Limits, Mark, Replica, SnapshotError, StateMachine};
+use engine_state::snapshots::{self, Unusable};
+use exchange::snapshot::SNAPSHOT_VERSION;
+use exchange::{Exchange, Limits, SnapshotError};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -23,7 +25,7 @@ const CLUSTER: u64 = 0xc1;
 
 /// Frames with all features, and a snapshot command after every `every` commands. The second half has the latest rules.
 fn frames(seed: u64, commands: usize, every: usize) -> Vec<Vec<u8>> {
-    frames_under(engine::RULES, seed, commands, every)
+    frames_under(exchange::RULES, seed, commands, every)
 }
 
 /// The same with these rules in the second half.
@@ -74,12 +76,14 @@ fn after(frames: &[Vec<u8>]) -> Replica<Exchange> {
 }
 
 fn written(replica: &Replica<Exchange>) -> (SnapshotHead, Vec<u8>) {
-    let (head, bytes) = snapshot_file::write_to(replica, CLUSTER, Cursor::new(Vec::new())).expect("memory");
+    let (head, bytes) =
+        snapshots::write_to(replica.machine(), &replica.checkpoint(), CLUSTER, Cursor::new(Vec::new()))
+            .expect("memory");
     (head, bytes.into_inner())
 }
 
-fn read(bytes: &[u8], limits: Limits, cluster: u64) -> Result<Replica<Exchange>, UnusableSnapshot> {
-    snapshot_file::read(SnapshotReader::open(bytes)?, limits, cluster)
+fn read(bytes: &[u8], limits: Limits, cluster: u64) -> Result<Replica<Exchange>, Unusable<Exchange>> {
+    snapshots::read(SnapshotReader::open(bytes)?, &limits, cluster)
 }
 
 #[test]
@@ -121,7 +125,7 @@ fn a_restored_replica_continues_exactly_like_the_original() {
 fn a_file_of_another_cluster_or_machine_or_of_later_rules_is_refused() {
     let (head, file) = written(&after(&frames(22, 200, 50)));
     let refused = read(&file, WORLD, CLUSTER + 1).expect_err("another cluster");
-    assert!(matches!(refused, UnusableSnapshot::OtherCluster { found: CLUSTER, .. }), "{refused}");
+    assert!(matches!(refused, Unusable::OtherCluster { found: CLUSTER, .. }), "{refused}");
     assert!(refused.to_string().contains("it is of cluster 00000000000000c1"), "{refused}");
     let of = |change: fn(&mut SnapshotHead)| {
         let mut head = head;
@@ -130,9 +134,9 @@ fn a_file_of_another_cluster_or_machine_or_of_later_rules_is_refused() {
     };
     let refused = read(&of(|head| head.info.machine = SNAPSHOT_VERSION + 1), WORLD, CLUSTER)
         .expect_err("another layout");
-    assert!(matches!(refused, UnusableSnapshot::OtherMachine { .. }), "{refused}");
+    assert!(matches!(refused, Unusable::OtherMachine { .. }), "{refused}");
     let refused = read(&of(|head| head.info.rules = Rules(99)), WORLD, CLUSTER).expect_err("later rules");
-    assert!(matches!(refused, UnusableSnapshot::UnknownRules(_)), "{refused}");
+    assert!(matches!(refused, Unusable::UnknownRules(_)), "{refused}");
 }
 
 #[test]
@@ -156,7 +160,7 @@ fn before_rules_4_limits_that_decide_what_is_rejected_must_match_and_reserved_me
         Limits { resting_orders: WORLD.resting_orders - 1, ..WORLD },
     ] {
         let refused = read(&file, other, CLUSTER).expect_err("other limits");
-        assert!(matches!(refused, UnusableSnapshot::State(SnapshotError::OtherLimits { .. })), "{refused}");
+        assert!(matches!(refused, Unusable::OtherConfig(SnapshotError::OtherLimits { .. })), "{refused}");
     }
     let roomy = Limits { levels: WORLD.levels * 2, events_reserved: 9, ..WORLD };
     let mut other = read(&file, roomy, CLUSTER).expect("more room changes nothing");
@@ -180,12 +184,12 @@ fn a_damaged_file_is_reported_as_damaged() {
         let refused = read(&bytes, WORLD, CLUSTER).map(|_| ()).expect_err("damaged");
         let fault = matches!(
             refused,
-            UnusableSnapshot::Damaged(
+            Unusable::Damaged(
                 SnapshotFault::Metadata
                     | SnapshotFault::Body
                     | SnapshotFault::Packed { .. }
                     | SnapshotFault::Unpacked { .. }
-            ) | UnusableSnapshot::Ledger(_)
+            ) | Unusable::Ledger(_)
         );
         assert!(fault, "byte {at}: {refused}");
     }
@@ -202,7 +206,8 @@ fn the_newest_usable_snapshot_is_restored_and_skipped_ones_are_reported() {
         apply(&mut replica, bytes);
         if n % 100 == 99 {
             let cluster = if n == 299 { CLUSTER + 1 } else { CLUSTER };
-            let (head, aside) = snapshot_file::write(&replica, cluster, &store).expect("room");
+            let (head, aside) =
+                snapshots::write(replica.machine(), &replica.checkpoint(), cluster, &store).expect("room");
             aside.publish().expect("room");
             digests.push((head.info.position.seq, replica.machine().digest()));
         }
@@ -214,19 +219,18 @@ fn the_newest_usable_snapshot_is_restored_and_skipped_ones_are_reported() {
     bytes[last] ^= 1;
     std::fs::write(&path, bytes).expect("room");
     let mut skipped = Vec::new();
-    let taken =
-        snapshot_file::newest(&store, WORLD, CLUSTER, &mut |seq, why| skipped.push((seq, why.to_string())))
-            .expect("readable")
-            .expect("two fit");
+    let taken = store
+        .newest(&mut |seq, why: &Unusable<Exchange>| skipped.push((seq, why.to_string())), |seq| {
+            snapshots::read(store.read(seq)?, &WORLD, CLUSTER)
+        })
+        .expect("readable")
+        .expect("two fit");
     assert_eq!(skipped.len(), digests.len() - 2);
     assert_eq!(skipped[0].0, newest);
     assert!(skipped.iter().any(|(_, why)| why.contains("it is of cluster")), "{skipped:?}");
     assert_eq!((taken.position().seq, taken.machine().digest()), digests[1]);
     assert_eq!(taken.position().seq, Seq(200));
 }
-
-/// The version of the state that this build writes.
-const SNAPSHOT_VERSION: u32 = <Exchange as StateMachine>::SNAPSHOT_VERSION;
 
 /// The committed samples: version of the file, version of the state in it.
 const SAMPLES: [(u32, u32); 11] =

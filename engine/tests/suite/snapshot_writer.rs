@@ -1,10 +1,11 @@
 //! A child process writes the state at the moment of the fork, while the replica continues.
 
+use app::{EventSink, Replica};
 use archive::SnapshotStore;
-use engine::{
-    EventSink, Exchange, ForkSnapshotWriter, Limits, Replica, SnapshotOutcome, SnapshotWriter, StateMachine,
-    snapshot_file,
-};
+use engine::node::SnapshotTaker;
+use engine::{ForkSnapshotWriter, SnapshotOutcome};
+use engine_state::snapshots;
+use exchange::{Exchange, Limits};
 use node::process::Clock;
 use std::path::Path;
 use std::time::Duration;
@@ -31,14 +32,30 @@ fn has_written(dir: &Path) -> bool {
     files.any(|name| name.metadata().is_ok_and(|file| file.len() > 256))
 }
 
+type Writer = Box<dyn SnapshotTaker<Exchange>>;
+
+fn writer_into(store: SnapshotStore) -> Writer {
+    Box::new(ForkSnapshotWriter::new(store, CLUSTER))
+}
+
+fn begin(writer: &mut Writer, venue: &TestVenue) -> std::io::Result<()> {
+    writer.begin(venue.replica.machine(), &venue.replica.checkpoint())
+}
+
+/// Restores the newest snapshot, which must be usable.
+fn newest(store: &SnapshotStore, limits: Limits) -> Replica<Exchange> {
+    let seq = *store.list().expect("readable").last().expect("just written");
+    snapshots::read(store.read(seq).expect("readable"), &limits, CLUSTER).expect("usable")
+}
+
 /// Waits for the outcome of the snapshot.
-fn outcome(writer: &mut ForkSnapshotWriter) -> SnapshotOutcome {
+fn outcome(writer: &mut Writer) -> SnapshotOutcome {
     let mut outcome = None;
     wait_until("the child has not ended", || {
         outcome = writer.poll();
         outcome.is_some()
     });
-    assert!(!writer.is_busy());
+    assert!(writer.at().is_none());
     assert_eq!(writer.poll(), None, "it is returned once");
     outcome.expect("waited for")
 }
@@ -63,11 +80,11 @@ fn files(dir: &Path) -> usize {
 fn the_file_has_the_state_at_the_fork_although_the_replica_continues() {
     let dir = tempfile::tempdir().expect("a directory");
     let store = SnapshotStore::open(dir.path()).expect("new");
-    let mut writer = ForkSnapshotWriter::new(store.clone(), CLUSTER);
+    let mut writer = writer_into(store.clone());
     let mut venue = TestVenue::new();
     trade(&mut venue, 0, 300);
     let then = venue.replica.clone();
-    writer.begin(&venue.replica).expect("a fork");
+    begin(&mut writer, &venue).expect("a fork");
     assert_eq!(writer.at(), Some(then.position()));
     trade(&mut venue, 300, 900);
     assert_ne!(venue.replica.machine().digest(), then.machine().digest());
@@ -80,9 +97,7 @@ fn the_file_has_the_state_at_the_fork_although_the_replica_continues() {
     assert_eq!((head.info.position, head.info.digest), (then.position(), then.digest()));
     assert_eq!(head.state_digest, then.machine().digest());
     assert_eq!(store.list().expect("readable"), [then.position().seq]);
-    let on_skipped = &mut |_, why: &snapshot_file::UnusableSnapshot| panic!("{why}");
-    let read: Replica<_> =
-        snapshot_file::newest(&store, LIMITS, CLUSTER, on_skipped).expect("readable").expect("just written");
+    let read = newest(&store, LIMITS);
     assert_eq!(
         (read.position(), read.digest(), read.outbound()),
         (then.position(), then.digest(), then.outbound())
@@ -98,12 +113,12 @@ fn the_file_has_the_state_at_the_fork_although_the_replica_continues() {
 fn only_one_snapshot_is_written_at_a_time() {
     let dir = tempfile::tempdir().expect("a directory");
     let store = SnapshotStore::open(dir.path()).expect("new");
-    let mut writer = ForkSnapshotWriter::new(store.clone(), CLUSTER);
+    let mut writer = writer_into(store.clone());
     let mut venue = TestVenue::new();
     for n in 0..3 {
         trade(&mut venue, 10 * n, 10 * n + 10);
-        writer.begin(&venue.replica).expect("a fork");
-        let refused = writer.begin(&venue.replica).expect_err("one at a time");
+        begin(&mut writer, &venue).expect("a fork");
+        let refused = begin(&mut writer, &venue).expect_err("one at a time");
         assert!(refused.to_string().contains("is still being written"), "{refused}");
         writer.show();
         assert_eq!(outcome(&mut writer).kept.expect("kept").info.position, venue.replica.position());
@@ -115,10 +130,10 @@ fn only_one_snapshot_is_written_at_a_time() {
 #[test]
 fn a_discarded_snapshot_leaves_no_file() {
     let dir = tempfile::tempdir().expect("a directory");
-    let mut writer = ForkSnapshotWriter::new(SnapshotStore::open(dir.path()).expect("new"), CLUSTER);
+    let mut writer = writer_into(SnapshotStore::open(dir.path()).expect("new"));
     let mut venue = TestVenue::new();
     trade(&mut venue, 0, 300);
-    writer.begin(&venue.replica).expect("a fork");
+    begin(&mut writer, &venue).expect("a fork");
     writer.give_up();
     writer.show();
     let SnapshotOutcome { at, kept } = outcome(&mut writer);
@@ -126,7 +141,7 @@ fn a_discarded_snapshot_leaves_no_file() {
     let why = kept.expect_err("given up");
     assert!(why.contains("was stopped") || why.contains("given up"), "{why}");
     assert_eq!(files(dir.path()), 0);
-    writer.begin(&venue.replica).expect("a fork");
+    begin(&mut writer, &venue).expect("a fork");
     drop(writer);
     assert_eq!(files(dir.path()), 0, "an engine that stops leaves nothing either");
 }
@@ -135,15 +150,15 @@ fn a_discarded_snapshot_leaves_no_file() {
 fn a_child_that_cannot_write_reports_the_reason() {
     let dir = tempfile::tempdir().expect("a directory");
     let nowhere = dir.path().join("gone");
-    let mut writer = ForkSnapshotWriter::new(SnapshotStore::open_read_only(&nowhere), CLUSTER);
+    let mut writer = writer_into(SnapshotStore::open_read_only(&nowhere));
     let mut venue = TestVenue::new();
-    writer.begin(&venue.replica).expect("a fork");
+    begin(&mut writer, &venue).expect("a fork");
     let why = outcome(&mut writer).kept.expect_err("there is no such directory");
     assert!(why.contains("cannot create") && why.contains("gone") && why.contains("No such file"), "{why}");
     // The next snapshot succeeds.
     std::fs::create_dir(&nowhere).expect("room");
     venue.send(&Tick {});
-    writer.begin(&venue.replica).expect("a fork");
+    begin(&mut writer, &venue).expect("a fork");
     writer.show();
     assert_eq!(outcome(&mut writer).kept.expect("kept").info.position, venue.replica.position());
 }
@@ -151,16 +166,16 @@ fn a_child_that_cannot_write_reports_the_reason() {
 #[test]
 fn a_child_closes_the_sockets_of_its_parent() {
     let dir = tempfile::tempdir().expect("a directory");
-    let mut writer = ForkSnapshotWriter::new(SnapshotStore::open(dir.path()).expect("new"), CLUSTER);
+    let mut writer = writer_into(SnapshotStore::open(dir.path()).expect("new"));
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let address = socket.local_addr().expect("bound");
-    writer.begin(&TestVenue::new().replica).expect("a fork");
+    begin(&mut writer, &TestVenue::new()).expect("a fork");
     // The child then waits until it may publish the file.
     wait_until("the child writes nothing", || has_written(dir.path()));
     drop(socket);
     // The children of other tests have a copy of the socket between their fork and the moment at which they close it.
     wait_until("the port is not free while the child lives", || std::net::UdpSocket::bind(address).is_ok());
-    assert!(writer.is_busy() && writer.poll().is_none());
+    assert!(writer.at().is_some() && writer.poll().is_none());
     writer.show();
     outcome(&mut writer).kept.expect("kept");
 }
@@ -170,8 +185,8 @@ fn a_child_dies_with_the_thread_that_began_it() {
     let dir = tempfile::tempdir().expect("a directory");
     let (store, at) = (SnapshotStore::open(dir.path()).expect("new"), dir.path().to_owned());
     let began = std::thread::spawn(move || {
-        let mut writer = ForkSnapshotWriter::new(store, CLUSTER);
-        writer.begin(&TestVenue::new().replica).expect("a fork");
+        let mut writer = writer_into(store);
+        begin(&mut writer, &TestVenue::new()).expect("a fork");
         // By then the child is set to die with this thread.
         wait_until("the child writes nothing", || has_written(&at));
         writer
@@ -191,7 +206,7 @@ fn the_pause_of_a_million_resting_orders() {
     let limits = Limits { resting_orders: 1 << 20, names: 1 << 21, levels: 1 << 17, ..LIMITS };
     let dir = tempfile::tempdir().expect("a directory");
     let store = SnapshotStore::open(dir.path()).expect("new");
-    let mut writer = ForkSnapshotWriter::new(store.clone(), CLUSTER);
+    let mut writer = writer_into(store.clone());
     let mut exchange = Exchange::new(limits).expect("granted");
     exchange.prefault();
     let mut venue = TestVenue::of(Replica::new(exchange, EventSink::with_capacity(64)));
@@ -210,7 +225,7 @@ fn the_pause_of_a_million_resting_orders() {
     for round in 0..5 {
         venue.send(&Tick {});
         let before = clock.now();
-        writer.begin(&venue.replica).expect("a fork");
+        begin(&mut writer, &venue).expect("a fork");
         let paused = clock.now().since(before);
         writer.show();
         // The cost of the first orders after the fork, which copy memory pages.
@@ -236,8 +251,7 @@ fn the_pause_of_a_million_resting_orders() {
         );
     }
     let before = clock.now();
-    let read =
-        snapshot_file::newest(&store, limits, CLUSTER, &mut |_, why| panic!("{why}")).expect("readable");
+    let read = newest(&store, limits);
     println!("restored in {} ms", clock.now().since(before).0 / 1_000_000);
-    assert!(read.is_some());
+    assert!(read.machine().resting_orders() >= ORDERS as usize);
 }

@@ -27,7 +27,7 @@ pub fn start_epoch(log: &mut Log, epoch: u32) -> Vec<u8> {
 
 /// The start of epoch 1, the newest rules, an instrument, and two sessions.
 pub fn opening(log: &mut Log) -> Vec<Vec<u8>> {
-    opening_under(engine::RULES, log)
+    opening_under(exchange::RULES, log)
 }
 
 /// The same for tests of earlier rules.

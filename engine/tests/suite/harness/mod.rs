@@ -18,9 +18,10 @@ use cluster::{
 };
 use engine::node::SnapshotTaker;
 use engine::{
-    EngineNode, EnginePorts, EngineSettings, Exchange, FailoverTimeouts, HistorySource, InlineDisputeReplay,
-    Limits, NoHistorySource, NoSnapshotWriter, PoisonInMemory,
+    EngineNode, EnginePorts, EngineSettings, FailoverTimeouts, HistorySource, InlineDisputeReplay,
+    NoHistorySource, NoSnapshotWriter, PoisonInMemory,
 };
+use exchange::{Exchange, Limits};
 use node::configuration::Standby;
 use node::{ControlGroup, Duty, MulticastSender, SessionNames, StatusPublisher};
 use std::cell::RefCell;
@@ -294,7 +295,7 @@ pub struct Setup<M: Machine = Exchange> {
     pub dispute_history: Box<dyn HistorySource<Replica<M>>>,
     pub snapshot_writer: Box<dyn SnapshotTaker<M>>,
     #[cfg(lockstep_planted)]
-    pub misreading: engine::misreading::PlantedMisreading,
+    pub misreading: app::PlantedMisreading,
 }
 
 impl Setup {
@@ -316,7 +317,7 @@ impl<M: Machine> Setup<M> {
             dispute_history: Box::new(NoHistorySource),
             snapshot_writer: Box::new(NoSnapshotWriter),
             #[cfg(lockstep_planted)]
-            misreading: engine::misreading::PlantedMisreading::default(),
+            misreading: app::PlantedMisreading::default(),
         }
     }
 }

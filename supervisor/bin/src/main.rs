@@ -2,13 +2,12 @@
 
 #![forbid(unsafe_code)]
 
-use clap::Parser;
 use cluster::Role;
-use node::NodeArgs;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
     node::exit(
-        node::start(&NodeArgs::parse(), Role::Supervisor).and_then(|started| supervisor::run(&started)),
+        exchange_config::start(&exchange_config::node_arguments(), Role::Supervisor)
+            .and_then(|started| supervisor::run(&started)),
     )
 }

@@ -1,13 +1,14 @@
-//! Snapshot and replay support that is specific to the exchange.
+//! Rebuilds the exchange's events and past states from the log and the snapshots, without an engine.
+
+#![forbid(unsafe_code)]
 
 mod limits;
 mod point_in_time;
-pub mod snapshot_file;
 
 pub use limits::limits_of;
 pub use point_in_time::{PointInTimeError, PointInTimeReplay};
 
-use crate::Replayer;
+use engine_state::Replayer;
 use exchange::Exchange;
 use node::Configuration;
 

@@ -1,12 +1,13 @@
 //! The limits of an exchange, from the configuration.
 
 use exchange::Limits;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 
 /// Extracts the exchange's capacity limits from the cluster's configuration.
 #[must_use]
 pub fn limits_of(configuration: &Configuration) -> Limits {
-    let configured = configuration.engine;
+    let configured = configuration.venue().engine;
     Limits {
         instruments: configured.instruments,
         sessions: configured.sessions,

@@ -1,10 +1,10 @@
 //! Rebuilds the exchange's state at a past point in time from the loggers' snapshots and log.
 
-use super::snapshot_file::{self, UnusableSnapshot};
-use crate::Moment;
-use crate::panics::catch_panic;
+use app::{Divergence, EventSink, Replica};
 use archive::{ClientError, HistoryClient, SnapshotStore};
-use exchange::{Divergence, EventSink, Exchange, Limits, LimitsError, Replica};
+use engine_state::snapshots::{self, Unusable};
+use engine_state::{Moment, catch_panic};
+use exchange::{Exchange, Limits, LimitsError};
 use seal::Peer;
 use std::time::Duration;
 use wire::{Event, Frame, Nanos, Outbound, Position, Seq, prelude};
@@ -75,15 +75,6 @@ impl PointInTimeReplay {
         }
         let reached = |replica: &Replica<Exchange>| replica.stream_state().timestamp() <= at;
         self.replica.as_deref().filter(|replica| reached(replica)).ok_or(last_error)
-    }
-
-    /// The former name of [`PointInTimeReplay::state_at`].
-    ///
-    /// # Errors
-    /// See [`PointInTimeReplay::state_at`].
-    #[deprecated(note = "renamed to `state_at`")]
-    pub fn look(&mut self, at: Nanos, upto: Position) -> Result<&Replica<Exchange>, PointInTimeError> {
-        self.state_at(at, upto)
     }
 
     /// Returns the position of the command that produced the newest event at any reachable logger. That
@@ -186,8 +177,8 @@ impl PointInTimeReplay {
             return Ok(None);
         }
         client.fetch_snapshot(seq, &self.store)?;
-        let read = self.store.read(seq).map_err(UnusableSnapshot::from);
-        let replica = read.and_then(|snapshot| snapshot_file::read(snapshot, self.limits, self.cluster));
+        let read = self.store.read(seq).map_err(Unusable::from);
+        let replica = read.and_then(|snapshot| snapshots::read(snapshot, &self.limits, self.cluster));
         // The file is not needed any more.
         let _ = std::fs::remove_file(self.store.path(seq));
         Ok(Some(Box::new(replica?)))
@@ -229,5 +220,5 @@ enum SkippedSnapshot {
     #[error(transparent)]
     Client(#[from] ClientError),
     #[error(transparent)]
-    Unusable(#[from] UnusableSnapshot),
+    Unusable(#[from] Unusable<Exchange>),
 }

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 /// Keeps the sequenced stream and the events, and shows what is kept.
 #[derive(Parser)]
-#[command(version = node::args::version(), args_conflicts_with_subcommands = true)]
+#[command(name = "logger", version = exchange_config::version(), args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     tool: Option<JournalTool>,
@@ -27,9 +27,9 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.tool, arguments.run) {
         (Some(tool), _) => tool.run(&exchange_schema::ExchangeSchema),
         (None, Some(run)) => {
-            let started = node::start(&run, Role::Logger)?;
+            let started = exchange_config::start(&run, Role::Logger)?;
             node::serve(
-                logger::open(&started, engine_state::exchange_replayer(&started.description))?,
+                logger::open(&started, exchange_state::exchange_replayer(&started.description))?,
                 &started,
             )
         }

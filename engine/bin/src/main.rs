@@ -1,0 +1,13 @@
+//! The engine's binary.
+
+#![forbid(unsafe_code)]
+
+use cluster::Role;
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    node::exit(
+        exchange_config::start(&exchange_config::node_arguments(), Role::Engine)
+            .and_then(|started| engine_bin::run(&started)),
+    )
+}

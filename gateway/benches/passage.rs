@@ -16,17 +16,15 @@ mod memory;
 #[path = "../tests/suite/network.rs"]
 mod network;
 
+use exchange_config::SessionLimits;
+use exchange_frontend::{ClientConfig, PendingLogonLimits, SessionsConfig, ThrottleSettings};
 use fix::{Config, MemoryOutbox, Output, Session, tags};
-use gateway::{
-    ClientConfig, ClientEvent, ClientOutput, ConnectionId, GatewayNode, PendingLogonLimits, SessionsConfig,
-    ThrottleSettings,
-};
+use gateway::{ClientEvent, ClientOutput, ConnectionId, GatewayNode};
 use hdrhistogram::Histogram;
 use log_source::LogSource;
 use memory::{Hub, Memory};
 use network::Network;
 use node::ThreadConfig;
-use node::configuration::SessionLimits;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Instant;
 use testing::allocations::{self, CountingAllocator};
@@ -80,7 +78,7 @@ struct TestSetup {
     now: Nanos,
     core: exchange::Core,
     network: Network,
-    node: GatewayNode<Memory, gateway::ExchangeFrontend>,
+    node: GatewayNode<Memory, exchange_frontend::ExchangeFrontend>,
     client: Session<MemoryOutbox>,
     to_gateway: Vec<u8>,
     to_client: Vec<u8>,
@@ -99,7 +97,7 @@ fn config() -> SessionsConfig {
             cancel_on_disconnect: CancelOnDisconnect::NEVER,
             schedule: Default::default(),
         }],
-        cluster: None,
+        venue: None,
         heartbeat_limits_secs: (1, 300),
         pending_logons: PendingLogonLimits {
             logon_timeout: Nanos(10 * Nanos::SECOND.0),
@@ -132,7 +130,7 @@ impl TestSetup {
             ),
             network: Network::default(),
             node: GatewayNode::new(
-                gateway::ExchangeFrontend::new(&config()),
+                exchange_frontend::ExchangeFrontend::new(&config()),
                 exchange::settings(GATEWAY, 1, 4_096),
                 ports,
             ),

@@ -117,22 +117,26 @@ impl Backpressure {
     }
 
     /// Updates an engine's backlog from one of its events, which proves that it has executed frame `cause`.
+    #[inline]
     pub(crate) fn handle_event(&mut self, now: Nanos, engine: NodeId, cause: Seq, committed: Seq) {
         let known = self.engines.get(&engine).map_or(Seq(0), |report| report.executed);
         self.record(now, engine, cause.max(known), committed);
     }
 
+    #[inline]
     fn record(&mut self, at: Nanos, engine: NodeId, executed: Seq, committed: Seq) {
         let waiting = committed.0.saturating_sub(executed.0);
         self.engines.insert(engine, EngineReport { at, executed, waiting });
     }
 
     /// The last position that the hot engine is known to have executed.
+    #[inline]
     pub(crate) fn executed(&self) -> Option<Seq> {
         Some(self.engines.get(&self.hot?.engine)?.executed)
     }
 
     /// The reason to shed new orders now, if any.
+    #[inline]
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
         let engine_backlog = self.estimate_backlog(now, self.hot.map(|hot| hot.engine), committed);
@@ -165,6 +169,7 @@ impl Backpressure {
     /// Estimates an engine's backlog of committed frames. While its last report is fresh, frames committed
     /// since then are assumed to be in flight. Once the report is stale, the engine is assumed to have
     /// executed nothing since.
+    #[inline]
     fn estimate_backlog(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
         let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
         if now.since(report.at) < self.limits.report_validity {
@@ -421,6 +426,7 @@ mod tests {
             Some(self.0[began].now)
         }
 
+        #[inline]
         fn overload(&self) -> Option<Overload> {
             let now = self.now().now;
             let mut heartbeat_at = None;

@@ -78,6 +78,7 @@ impl ClosureTracker {
     }
 
     /// Applies the frames up to the commit index.
+    #[inline]
     pub(crate) fn handle_committed(&mut self, committed: Seq) -> Result<(), FencedByClosure> {
         while let Some(&(_, state)) = self.uncommitted.front().filter(|(seq, _)| *seq <= committed) {
             self.committed = state;
@@ -87,6 +88,7 @@ impl ClosureTracker {
     }
 
     /// The closure at the committed position, if the cluster is closed there.
+    #[inline]
     pub(crate) fn closure(&self) -> Option<Closure> {
         self.committed.closure
     }

@@ -63,11 +63,13 @@ impl CommitGate {
     }
 
     /// The last event that was released.
+    #[inline]
     pub(crate) fn released(&self) -> Outbound {
         self.released
     }
 
     /// The number of events discarded because their originating command was dropped from the log.
+    #[inline]
     pub(crate) fn void_events(&self) -> u64 {
         self.void_events
     }

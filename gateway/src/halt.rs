@@ -42,11 +42,13 @@ impl TradingHalt {
     }
 
     /// Whether new orders must be rejected because of an open dispute.
+    #[inline]
     pub(crate) fn is_active(&self) -> bool {
         self.policy == Divergence::Halt && self.is_disputed()
     }
 
     /// Whether engines differ, and it is not decided which one is right.
+    #[inline]
     pub(crate) fn is_disputed(&self) -> bool {
         self.disputes.open.is_some()
     }

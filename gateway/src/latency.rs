@@ -116,11 +116,13 @@ impl LatencyTracker {
         self.histograms = histograms;
     }
 
+    #[inline]
     fn slot(&self, number: u64) -> usize {
         // The length is a power of two that fits a usize.
         (number & (self.arrived.len() as u64 - 1)) as usize
     }
 
+    #[inline]
     fn record(&self, stage: LatencyStage, arrived: Nanos, now: Nanos) {
         if arrived != Nanos(0) {
             self.histograms.of(stage).record_alone(now.since(arrived));
@@ -128,6 +130,7 @@ impl LatencyTracker {
     }
 
     /// Records the latency of the reports from the previous cycle, which have been sent by now.
+    #[inline]
     pub(crate) fn begin_cycle(&mut self, now: Nanos) {
         while let Some(arrived) = self.reported.pop() {
             self.record(LatencyStage::Reported, arrived, now);
@@ -135,6 +138,7 @@ impl LatencyTracker {
     }
 
     /// Stores the arrival time of a command, if its kind is measured.
+    #[inline]
     pub(crate) fn handle_sent(&mut self, header: &FrameHeader) {
         let is_order = self.measured_kinds.contains(&header.kind);
         let slot = self.slot({ header.source_seq }.0);
@@ -142,6 +146,7 @@ impl LatencyTracker {
     }
 
     /// Records that a frame of this gateway's commands has appeared in the sequenced log.
+    #[inline]
     pub(crate) fn handle_sequenced(&mut self, header: &FrameHeader) {
         let numbers = header.first_source_seq().0..{ header.source_seq }.0 + 1;
         for (number, seq) in numbers.zip(header.first_seq().0..) {
@@ -159,12 +164,14 @@ impl LatencyTracker {
     }
 
     /// Records the commit latency of the command that this gateway sent as `number`.
+    #[inline]
     pub(crate) fn handle_committed(&mut self, now: Nanos, number: u64) {
         self.record(LatencyStage::Committed, self.arrived[self.slot(number)], now);
     }
 
     /// Records the arrival of an event for the command at `cause`. `is_released` is false while the event
     /// still waits for the commit.
+    #[inline]
     pub(crate) fn handle_event(&mut self, now: Nanos, cause: Seq, is_released: bool) {
         while let Some(order) = self.orders.front_mut().filter(|order| order.seq <= cause) {
             if order.seq == cause {

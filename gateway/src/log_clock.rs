@@ -58,6 +58,7 @@ impl LogClock {
     }
 
     /// Copies a command that shares no frame, and writes the time of arrival into the copy.
+    #[inline]
     pub(crate) fn with_arrival(&mut self, frame: &[u8]) -> &[u8] {
         let mut copy = std::mem::take(&mut self.buffer);
         frame.clone_into(&mut copy);

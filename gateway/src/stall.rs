@@ -17,12 +17,14 @@ impl StallWatch {
     }
 
     /// Records the current value of the progress counter. Pass `None` while nothing is outstanding.
+    #[inline]
     pub(crate) fn update(&mut self, now: Nanos, progress: Option<u64>) {
         let unchanged = self.waiting.filter(|(before, _)| Some(*before) == progress);
         self.waiting = unchanged.or(progress.map(|progress| (progress, now)));
         self.is_stalled = self.waiting.is_some_and(|(_, since)| now.since(since) >= self.timeout);
     }
 
+    #[inline]
     pub(crate) fn is_stalled(&self) -> bool {
         self.is_stalled
     }

@@ -11,7 +11,8 @@ use archive::SnapshotStore;
 use clap::Parser;
 use cluster_console::replay::read_ahead::Batch;
 use cluster_console::replay::{Span, execute, fresh};
-use engine::{Exchange, Limits, snapshot_file};
+use engine_state::snapshots;
+use exchange::{Exchange, Limits};
 use flow::{CommandReceiver, Flow, REALISTIC, set_up};
 use journal::{Expected, Journal, Options, Stream, scan};
 use node::Clock;
@@ -182,7 +183,7 @@ fn from_log(dir: &Path, limits: Limits) -> anyhow::Result<(f64, End)> {
 fn take_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore, at: Seq) -> anyhow::Result<u64> {
     let mut replica = fresh::<Exchange>(&limits)?;
     execute(&mut replica, Span { log: dir, until: at }, |_| Ok(ControlFlow::Continue(())))?;
-    let (head, aside) = snapshot_file::write(&replica.into(), CLUSTER, store)?;
+    let (head, aside) = snapshots::write(replica.machine(), &replica.checkpoint(), CLUSTER, store)?;
     aside.publish()?;
     Ok(head.file_len())
 }
@@ -191,9 +192,10 @@ fn take_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore, at: Seq) -> 
 fn from_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore) -> anyhow::Result<(Nanos, f64, End)> {
     let clock = Clock::start();
     let began = clock.now();
-    let replica = snapshot_file::newest(store, limits, CLUSTER, &mut |_, _| {})?;
+    let replica = store
+        .newest(&mut |_, _| {}, |seq| snapshots::read::<Exchange>(store.read(seq)?, &limits, CLUSTER))?;
     let took = clock.now().since(began);
-    let mut replica = engine::app::Replica::from(replica.context("the snapshot that was just taken")?);
+    let mut replica = replica.context("the snapshot that was just taken")?;
     let rest = Span { log: dir, until: Seq(u64::MAX) };
     let executed = execute(&mut replica, rest, |_| Ok(ControlFlow::Continue(())))?;
     Ok((took, executed.rate(), (replica.position(), replica.digest())))

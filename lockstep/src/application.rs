@@ -4,14 +4,13 @@ use crate::commands::init::{self, NewCluster};
 use crate::commands::welcome;
 use anyhow::Context;
 use app::Agenda;
-use cluster::{Role, Schema};
+use cluster::Role;
 use cluster_console::Application;
 use cluster_console::replay::{ReplayArgs, Replayed};
 use cluster_console::up::Welcome;
 use engine_state::Replayer;
 use exchange_control::ExchangeAgenda;
-use exchange_schema::ExchangeSchema;
-use node::{Configuration, Service, Started};
+use node::{Configuration, Dialect, Service, Started};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -26,8 +25,8 @@ reconciled, and reports must go to a new place.";
 pub(crate) struct TheExchange;
 
 impl Application for TheExchange {
-    fn schema(&self) -> &'static dyn Schema {
-        &ExchangeSchema
+    fn dialect(&self) -> Dialect {
+        exchange_config::DIALECT
     }
 
     fn agenda(&self, configuration: &Configuration) -> Box<dyn Agenda> {
@@ -35,19 +34,19 @@ impl Application for TheExchange {
     }
 
     fn replayer(&self, configuration: &Configuration) -> Replayer {
-        engine_state::exchange_replayer(configuration)
+        exchange_state::exchange_replayer(configuration)
     }
 
     fn open_gateway(&self, started: &Started) -> anyhow::Result<Box<dyn Service>> {
-        gateway::open_exchange(started)
+        gateway_bin::open(started)
     }
 
     fn open_engine(&self, started: &Started) -> anyhow::Result<Box<dyn Service>> {
-        engine::open(started)
+        engine_bin::open(started)
     }
 
     fn run_engine(&self, started: &Started) -> anyhow::Result<()> {
-        engine::run(started)
+        engine_bin::run(started)
     }
 
     fn run_follower(&self, started: &Started) -> anyhow::Result<()> {
@@ -114,9 +113,9 @@ fn run_binary(started: &Started, role: Role) -> anyhow::Result<()> {
 
 /// `lockstep replay`.
 pub(crate) fn replay(args: &ReplayArgs) -> anyhow::Result<()> {
-    let replayed = Replayed::<engine::Exchange> {
-        schema: &ExchangeSchema,
-        config: |configuration| configuration.map(engine::limits_of).unwrap_or_default(),
+    let replayed = Replayed::<exchange::Exchange> {
+        dialect: exchange_config::DIALECT,
+        config: |configuration| configuration.map(exchange_state::limits_of).unwrap_or_default(),
         show_event: |event, out| {
             let header = *event.header();
             let (number, session) = ({ header.outbound }, { header.session });

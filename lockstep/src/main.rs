@@ -157,7 +157,7 @@ enum Command {
 fn main() -> ExitCode {
     node::logs::to_stderr();
     if let Some(role) = role_command::role_of(node::args::program_name()) {
-        let started = node::start(&node::NodeArgs::parse(), role);
+        let started = exchange_config::start(&exchange_config::node_arguments(), role);
         return node::exit(started.and_then(|started| host::run_role(&TheExchange, &started)));
     }
     let mut matches = help::describe(with_environment(Arguments::command())).get_matches();
@@ -189,7 +189,7 @@ fn run(command: Command) -> ExitCode {
         Command::Relay(relay::SiteCommand::Keep { .. }) => true,
         _ => false,
     };
-    let schema = &exchange_schema::ExchangeSchema;
+    let dialect = exchange_config::DIALECT;
     let result = match command {
         // `payments` and `checker` choose their own exit statuses.
         #[cfg(feature = "payments")]
@@ -197,7 +197,7 @@ fn run(command: Command) -> ExitCode {
         Command::Checker(args) => return checker::command::run(&args),
         #[cfg(feature = "relay")]
         Command::Relay(command) => command.run(),
-        Command::Log(tool) => tool.run(schema),
+        Command::Log(tool) => tool.run(dialect.schema),
         Command::Bench { bench } => bench::run(&bench),
         Command::Baseline { process } => process.run(),
         Command::Crowd(args) => args.run(),
@@ -211,37 +211,37 @@ fn run(command: Command) -> ExitCode {
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),
-        Command::Found(args) => args.run(schema, &mut stdout()),
-        Command::Certificates(args) => args.run(schema, &mut stdout()),
-        Command::AddHosts(args) => args.run(schema),
-        Command::RemoveHost(args) => args.run(schema),
+        Command::Found(args) => args.run(dialect, &mut stdout()),
+        Command::Certificates(args) => args.run(dialect, &mut stdout()),
+        Command::AddHosts(args) => args.run(dialect),
+        Command::RemoveHost(args) => args.run(dialect),
         Command::Health(args) => health::health(&args),
         Command::Up(args) => args.run(&TheExchange),
         Command::Node(args) => host::run(&TheExchange, &args),
-        Command::Status(args) => args.run(schema),
+        Command::Status(args) => args.run(dialect),
         Command::Order(args) => args.run(),
         Command::Transfer(args) => args.run(),
         Command::Import(args) => args.run(&mut stdout()),
-        Command::Hops(args) => status::hops(schema, &args),
+        Command::Hops(args) => status::hops(dialect, &args),
         Command::Calendar(args) => configuration::calendar(&args),
-        Command::Check(args) => args.run(schema, configuration::check),
-        Command::Events(args) => status::events(schema, &args),
+        Command::Check(args) => args.run(dialect, configuration::check),
+        Command::Events(args) => status::events(dialect, &args),
         Command::Gateway(args) => gateway::gateway(&args),
-        Command::Recover(args) => recover::recover(schema, &args),
-        Command::Backup(args) => args.run(schema, &mut stdout()),
+        Command::Recover(args) => recover::recover(dialect, &args),
+        Command::Backup(args) => args.run(dialect, &mut stdout()),
         Command::Restore(args) => args.run(&TheExchange, &mut stdout()),
-        Command::Quarantine(args) => quarantine::quarantine(schema, &args),
+        Command::Quarantine(args) => quarantine::quarantine(dialect, &args),
         Command::Exchange(command) => command.run(),
-        Command::NodeWork(command) => command.run(schema),
+        Command::NodeWork(command) => command.run(dialect),
         Command::Approve(args) => operator::approve(&args),
         Command::Operator(args) => operator::make(&args),
-        Command::Snapshot(args) => loggers::snapshot(schema, &args),
-        Command::Wal(args) => loggers::wal(schema, &args),
-        Command::Disk(args) => disk::disk(schema, &args),
+        Command::Snapshot(args) => loggers::snapshot(dialect, &args),
+        Command::Wal(args) => loggers::wal(dialect, &args),
+        Command::Disk(args) => disk::disk(dialect, &args),
         Command::CopyIds(args) => copy_ids::copy_ids(&args),
         #[cfg(feature = "coordinator")]
         Command::Coordinate(args) => args.run(&mut stdout()),
-        Command::Credential(args) => credential::credential(schema, &args),
+        Command::Credential(args) => credential::credential(dialect.schema, &args),
         Command::LabPlan(args) => testbed::cluster::lab::run(&args),
     };
     cluster_console::exit(result, is_service)

@@ -17,8 +17,17 @@ COMMON_KEYS = """
 
 
 def configuration_keys():
-    market = read("shared/node/src/exchange/raw.rs")
-    raw, tables, described = read("shared/node/src/configuration/raw.rs") + market, {}, {}
+    market = read("exchange/config/src/raw.rs")
+    raw, tables, described = read("shared/node/src/configuration/raw.rs"), {}, {}
+    # Where both crates read a table, the cluster's names all of its keys, and the exchange's describes its own.
+    shared = re.compile(r"^section! \{\n    /// (`.+`)\n(?s:.*?)^\}\n", re.M)
+    for theirs in shared.finditer(market):
+        before, title, after = raw.partition(f"    /// {theirs[1]}")
+        ours, end, after = after.partition("\n}\n")
+        for described_key, key in re.findall(rf"({DOCS}^ *(\w+): .*\n)", theirs[0], re.M):
+            ours = ours.replace(f"        {key}: OfExchange,\n", described_key)
+        raw = before + title + ours + end + after
+    raw += shared.sub("", market)
     start = rf"(^ */// `\[+([a-z.]+)\]+`.*\n{DOCS}){ATTRIBUTES}( *)(pub\(crate\) struct )?\w+ \{{\n"
     for head, name, _, is_struct, body in re.findall(rf"{start}((?s:.*?))^\3\}}", raw, re.M):
         rows = []

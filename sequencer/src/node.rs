@@ -575,7 +575,6 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     fn publish(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        self.ports.publication.set_rules(self.committed_state.stream_state.cluster_rules());
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 

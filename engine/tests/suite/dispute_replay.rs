@@ -37,7 +37,7 @@ fn executed(frames: &[Vec<u8>], skipped: Option<usize>) -> (Replica<exchange::Ex
         if Some(at) == skipped { replica.skip(&frame) } else { replica.apply(&frame) }.expect("follows");
         digests.push(replica.digest());
     }
-    (replica.into(), digests)
+    (replica, digests)
 }
 
 fn right(frames: &[Vec<u8>]) -> Vec<Digest> {

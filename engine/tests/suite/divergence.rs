@@ -385,7 +385,7 @@ fn a_fenced_engine_rebuilds_its_state_as_another_process_that_is_not_hot() {
     let setup = Setup { history: archive.history(), dispute_history: archive.history(), ..setup() };
     let mut rig = warm(&frames, setup);
     archive.contents().frames.clone_from(&frames);
-    archive.keep(&alone(&frames[..10]).into());
+    archive.keep(&alone(&frames[..10]));
     rig.name_hot(3, NODE, TOKEN);
     rig.run();
     assert!(rig.engine.matcher.is_publishing());
@@ -658,7 +658,7 @@ mod planted {
         pair.sequence([vec![misread], more].concat());
         // Two snapshots are older than the difference. The third one is of the wrong engine.
         for upto in [5, 8] {
-            pair.archive.keep(&alone(&pair.frames[..upto]).into());
+            pair.archive.keep(&alone(&pair.frames[..upto]));
         }
         pair.pass(Nanos(2 * HEARTBEAT_INTERVAL.0)).expect("nothing ends");
         pair.archive.keep(pair.rigs[1].engine.matcher.replica());

@@ -11,7 +11,8 @@ use crate::calendar_steps::CalendarSteps;
 use crate::defined::{Defined, encode};
 use app::{Agenda, Logged, OwnCommand, Takeover};
 use calendar::{CalendarStep, ScheduledStep, TradingCalendar};
-use node::{Configuration, FoundingCommand};
+use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
+use node::Configuration;
 use std::collections::VecDeque;
 use wire::ParticipantId;
 use wire::attachment::KeepPhases;
@@ -54,7 +55,8 @@ impl Agenda for ExchangeAgenda {
         log.adopted.iter().for_each(|frame| present.apply(frame));
         self.rules = log.rules;
         self.max_order_age = present.max_order_age;
-        self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), log.since, time);
+        self.calendar_steps =
+            CalendarSteps::new(self.configuration.venue().calendar.clone(), log.since, time);
         self.additions.clear();
         // Below the floor, whatever the log lacks of its initial configuration is added after the activation.
         let is_new = log.founded < usize::MAX && self.rules.serves_clients();
@@ -62,10 +64,10 @@ impl Agenda for ExchangeAgenda {
         if !is_new {
             return Vec::new();
         }
-        let limits = self.configuration.founding_limits();
+        let limits = self.configuration.venue().founding_limits();
         let entries =
-            self.configuration.founding().into_iter().map(|founding| self.definition(time, founding));
-        let customers = self.configuration.extensions.customer_self_trade.map(|self_trade| {
+            self.configuration.venue().founding().into_iter().map(|founding| self.definition(time, founding));
+        let customers = self.configuration.venue().customer_self_trade.map(|self_trade| {
             let terms = CustomerTerms { self_trade, ..CustomerTerms::UNSET };
             OwnCommand::of_extra(&SetCustomerTerms {
                 participant: ParticipantId(0),
@@ -86,7 +88,7 @@ impl Agenda for ExchangeAgenda {
             by: OperatorName::new(b"calendar").expect("eight printable characters"),
             why: ReasonText::new(b"trading calendar").expect("sixteen printable characters"),
         };
-        let zone = self.configuration.zone();
+        let zone = self.configuration.venue().zone();
         let (scheduled, next) = (zone.show(at), zone.show(self.barrier()));
         let command = match step {
             CalendarStep::Phase(phase) => {
@@ -114,7 +116,7 @@ impl Agenda for ExchangeAgenda {
             let commands = self.additions.pop_front()?;
             return Some(commands.into_iter().map(|founding| self.definition(time, founding)).collect());
         }
-        let max_order_age = self.configuration.extensions.max_order_age;
+        let max_order_age = self.configuration.timing.max_order_age;
         // Wait for the additions, so that a configuration entry's remaining commands directly follow its
         // first ones.
         let has_turn = self.additions.is_empty() && uncommitted < limit;
@@ -135,7 +137,7 @@ impl Agenda for ExchangeAgenda {
     }
 
     fn handle_time_reset(&mut self, time: Nanos) {
-        self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), time, time);
+        self.calendar_steps = CalendarSteps::new(self.configuration.venue().calendar.clone(), time, time);
     }
 }
 
@@ -157,7 +159,7 @@ impl ExchangeAgenda {
     /// Builds the command with which the calendar ends a trading day.
     fn end_day(&self, act: OperatorAction) -> OwnCommand {
         let mut command = OwnCommand::of(&EndDay { act });
-        if self.configuration.calendar.as_ref().is_some_and(TradingCalendar::never_closes) {
+        if self.configuration.venue().calendar.as_ref().is_some_and(TradingCalendar::never_closes) {
             command.attachments.add(&KeepPhases(1));
         }
         command
@@ -165,10 +167,10 @@ impl ExchangeAgenda {
 
     /// Builds the command for a configuration entry, adapted to the trading phase at `time`.
     fn definition(&self, time: Nanos, mut founding: FoundingCommand) -> OwnCommand {
-        let attachments = self.configuration.founding_attachments(&founding);
+        let attachments = self.configuration.venue().founding_attachments(&founding);
         // With trading hours, a new instrument starts in the currently scheduled phase.
         if let FoundingCommand::Instrument(body) = &mut founding
-            && let Some(calendar) = &self.configuration.calendar
+            && let Some(calendar) = &self.configuration.venue().calendar
             && !calendar.never_closes()
             && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
         {
@@ -182,7 +184,7 @@ impl ExchangeAgenda {
     /// configuration entries anyway.
     fn compare(&mut self, present: &Defined, is_new: bool) {
         let configuration = &self.configuration;
-        let found = configuration.compare(&present.definitions);
+        let found = configuration.venue().compare(&present.definitions);
         self.names = found.names.into();
         if is_new {
             return;
@@ -213,7 +215,7 @@ impl ExchangeAgenda {
         }
         // One configuration entry can take several commands, and the previous leader may have failed after
         // sequencing only some of them. Queue the missing ones first.
-        for group in groups(&configuration.founding()) {
+        for group in groups(&configuration.venue().founding()) {
             let rest = present.missing_commands(&group);
             if !rest.is_empty() {
                 self.additions.push_front(rest);
@@ -261,8 +263,7 @@ mod tests {
     #[test]
     fn a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
         let mut agenda = agenda();
-        let own =
-            OwnCommand::of_extra(&SetMaxOrderAge { limit: agenda.configuration.extensions.max_order_age });
+        let own = OwnCommand::of_extra(&SetMaxOrderAge { limit: agenda.configuration.timing.max_order_age });
         let other = OwnCommand::of_extra(&SetMaxOrderAge { limit: Nanos(7) });
         for OwnCommand { kind, body, .. } in [other, own.clone()] {
             assert_eq!(limits_set(&mut agenda), std::slice::from_ref(&own));

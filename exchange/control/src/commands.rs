@@ -39,7 +39,7 @@ fn require(is_valid: bool, field: &'static str, reason: impl Into<String>) -> Ch
 pub fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) -> Checked<T> {
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
     let units =
-        node::quantity::parse_scaled(digits, decimals).map_err(|reason| InvalidField { field, reason })?;
+        exchange_config::parse_scaled(digits, decimals).map_err(|reason| InvalidField { field, reason })?;
     T::try_from(sign * units).map_err(|_| InvalidField { field, reason: "it is out of range".to_owned() })
 }
 

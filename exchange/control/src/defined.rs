@@ -1,8 +1,7 @@
 //! Tracks the definitions in the log, so that a new leader knows which configuration entries are missing.
 
 use app::{Logged, OwnCommand};
-use node::FoundingCommand;
-use node::configuration::Definitions;
+use exchange_config::{Definitions, FoundingCommand};
 use wire::frame::{FRAME_HEADER_LEN, Origin};
 use wire::{
     AttachmentBuffer, Command, Event, ExtraCommand, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq,
@@ -92,6 +91,7 @@ pub fn encode(founding: &FoundingCommand) -> OwnCommand {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_config::ExchangeConfiguration as _;
     use node::Configuration;
     use wire::command::{CommitStart, EpochOpen, EpochStart, LoggerMember, MAX_LOGGERS, Tick};
     use wire::{CommandBody, Epoch, Frame, Position, frame};
@@ -155,9 +155,9 @@ mod tests {
     #[test]
     fn a_new_account_gets_its_initial_balances_once_though_a_leader_is_lost_before_the_last() {
         let mut founded = History::default();
-        founded.found(&described("").founding());
+        founded.found(&described("").venue().founding());
         founded.append(&EpochOpen {});
-        let added = described(MARKET).compare(&founded.state.definitions).additions;
+        let added = described(MARKET).venue().compare(&founded.state.definitions).additions;
         let [account] = &added[..] else { panic!("one account is new: {added:?}") };
         assert_eq!(account.commands.len(), 3);
         for stamped in 0..=account.commands.len() {
@@ -166,7 +166,7 @@ mod tests {
             // The next leader begins its epoch.
             history.begin_epoch();
             let rest = history.state.missing_commands(&account.commands);
-            let again = described(MARKET).compare(&history.state.definitions).additions;
+            let again = described(MARKET).venue().compare(&history.state.definitions).additions;
             if stamped == 0 {
                 assert_eq!((rest.len(), again.len()), (0, 1));
             } else {

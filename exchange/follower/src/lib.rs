@@ -30,6 +30,7 @@
 //! }
 //!
 //! # fn main() -> Result<(), follower::FollowError<std::convert::Infallible>> {
+//! use exchange_config::ExchangeConfiguration as _;
 //! let configuration = node::Configuration::load("cluster.toml".as_ref()).expect("the cluster's configuration");
 //! let mut count = Count::default();
 //! let mut follower = Follower::of_cluster(&configuration, EventPosition::default());

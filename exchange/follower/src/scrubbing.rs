@@ -28,7 +28,7 @@ pub fn start_scrubber(
     started: &Started,
     mut pass: impl FnMut(&mut dyn FnMut(u64) -> bool) + Send + 'static,
 ) -> io::Result<()> {
-    let (rate, shutdown) = (started.description.extensions.scrub_rate, started.shutdown.clone());
+    let (rate, shutdown) = (started.description.log.scrub_rate, started.shutdown.clone());
     let work = node::health::inherit(move || {
         node::process::lower_priority(NICE);
         while !shutdown.requested() {

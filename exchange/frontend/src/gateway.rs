@@ -8,6 +8,7 @@ use crate::{ClientSessions, PasswordThread, PasswordVerifier, SessionsConfig, Us
 use anyhow::Context;
 use archive::{FetchedReports, SnapshotMetadata};
 use cluster::{Message, Role};
+use exchange_config::ExchangeConfiguration as _;
 use frontend::{ClientEvent, CommandSender, ConnectionId, Frontend, FrontendStatus, Out, Restrictions};
 use node::{Started, Waker};
 use std::ops::RangeInclusive;
@@ -55,7 +56,7 @@ impl ExchangeFrontend {
             let waker = Arc::clone(&gateway.waker);
             let wake = move || waker.get().into_iter().for_each(Waker::wake);
             let sessions =
-                started.description.sessions.iter().map(|session| session.comp_id.clone()).collect();
+                started.description.venue().sessions.iter().map(|session| session.comp_id.clone()).collect();
             let passwords = PasswordThread::open(file, Some(sessions), started, wake)?;
             gateway = gateway.with_passwords(Box::new(passwords));
         } else if node.listeners.fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required) {
@@ -65,7 +66,7 @@ impl ExchangeFrontend {
         }
         tracing::info!(
             comp_id = fix.comp_id,
-            sessions = configuration.sessions.len(),
+            sessions = configuration.venue().sessions.len(),
             "taking the sessions' clients"
         );
         Ok(gateway)

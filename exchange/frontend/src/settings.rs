@@ -1,6 +1,7 @@
 //! Derives the session settings from the cluster's configuration.
 
 use crate::{ClientConfig, PendingLogonLimits, SessionsConfig};
+use exchange_config::ExchangeConfiguration as _;
 use node::{Configuration, NodeEntry};
 use std::sync::Arc;
 use wire::Nanos;
@@ -11,11 +12,11 @@ impl SessionsConfig {
     pub fn of(configuration: &Configuration, node: &NodeEntry) -> Self {
         let fix = &configuration.fix;
         let seconds = |nanos: Nanos| nanos.0 / Nanos::SECOND.0;
-        let sessions = configuration.sessions.iter();
+        let sessions = configuration.venue().sessions.iter();
         Self {
             gateway: node.id,
             comp_id: fix.comp_id.clone(),
-            cluster: Some(Arc::new(configuration.clone())),
+            venue: Some(Arc::new(configuration.venue().clone())),
             clients: sessions
                 .map(|session| ClientConfig {
                     session: session.id,
@@ -31,7 +32,7 @@ impl SessionsConfig {
             resend_messages: fix.resend_messages,
             resend_bytes: fix.resend_bytes,
             max_report: wire::ReportSeq::LIMIT,
-            compact_events: configuration.extensions.compact_events,
+            compact_events: configuration.compact_events,
             in_flight_limit: configuration.rings.commands as u64,
         }
     }

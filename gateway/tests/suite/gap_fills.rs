@@ -87,7 +87,7 @@ enum Change {
 
 #[test]
 fn every_answer_of_a_gateway_comes_from_the_next_one_as_it_was() {
-    let limits = node::configuration::SessionLimits { rate: 5, ..crate::harness::UNLIMITED };
+    let limits = exchange_config::SessionLimits { rate: 5, ..crate::harness::UNLIMITED };
     for change in [Change::Disconnect, Change::Death, Change::Twice] {
         let mut harness = gap_filling_client(HarnessConfig { limits, ..HarnessConfig::default() });
         harness.stop_reading(0);
@@ -129,7 +129,7 @@ fn every_answer_of_a_gateway_comes_from_the_next_one_as_it_was() {
 
 #[test]
 fn answers_from_before_a_reset_are_not_sent_under_the_new_numbers() {
-    let limits = node::configuration::SessionLimits { rate: 1, ..crate::harness::UNLIMITED };
+    let limits = exchange_config::SessionLimits { rate: 1, ..crate::harness::UNLIMITED };
     let mut harness = gap_filling_client(HarnessConfig { limits, ..HarnessConfig::default() });
     (0..9).for_each(|nth| harness.order(0, &format!("old{nth}"), 1, 1, "1.00"));
     harness.settle();
@@ -149,7 +149,7 @@ fn answers_from_before_a_reset_are_not_sent_under_the_new_numbers() {
 
 /// A client whose rate is used up sends twenty cancels of its orders at once, each between two new orders.
 fn cancels_between_rejections(in_flight_limit: u64) -> Harness {
-    let limits = node::configuration::SessionLimits { rate: 20, ..crate::harness::UNLIMITED };
+    let limits = exchange_config::SessionLimits { rate: 20, ..crate::harness::UNLIMITED };
     let mut harness =
         Harness::with(HarnessConfig { gateways: 2, limits, in_flight_limit, ..HarnessConfig::default() });
     harness.log_on([0]);

@@ -12,12 +12,11 @@ use crate::used_ids::TestIndex;
 use ::calendar::{ResetPolicy, SessionSchedule};
 use ::exchange::Limits;
 use cluster::GatewayInstance;
+use exchange_config::SessionLimits;
+use exchange_frontend::{ClientConfig, ClientSessions, PendingLogonLimits, SessionsConfig, ThrottleSettings};
 use fix::{Config, MemoryOutbox, Session, Version};
-use gateway::{
-    BackpressureLimits, ClientConfig, ClientEvent, ClientOutput, ClientSessions, ConnectionId, GatewayNode,
-    GatewaySettings, PendingLogonLimits, SessionsConfig, ThrottleSettings,
-};
-use node::configuration::{Divergence, SessionLimits};
+use gateway::{BackpressureLimits, ClientEvent, ClientOutput, ConnectionId, GatewayNode, GatewaySettings};
+use node::configuration::Divergence;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
 use wire::command::CancelOnDisconnect;
@@ -50,7 +49,7 @@ struct TestConnection {
 /// The process of a gateway.
 struct TestGateway {
     id: NodeId,
-    node: GatewayNode<Memory, gateway::ExchangeFrontend>,
+    node: GatewayNode<Memory, exchange_frontend::ExchangeFrontend>,
     /// The work that it has reported so far.
     work: usize,
 }
@@ -176,7 +175,7 @@ fn sessions_config(config: &HarnessConfig, gateway: NodeId) -> SessionsConfig {
             .collect(),
         heartbeat_limits_secs: (5, 60),
         pending_logons: config.pending_logons,
-        cluster: None,
+        venue: None,
         resend_messages: 4_096,
         resend_bytes: 1 << 18,
         max_report: config.max_report,
@@ -195,7 +194,7 @@ impl TestGateway {
         };
         let ring = usize::try_from(config.in_flight_limit).unwrap();
         let ports = exchange::ports(hub, id, ring, log_source);
-        let mut frontend = gateway::ExchangeFrontend::new(&sessions_config(config, id));
+        let mut frontend = exchange_frontend::ExchangeFrontend::new(&sessions_config(config, id));
         if let Some(verifier) = &config.verifier {
             frontend = frontend.with_passwords(Box::new(verifier.clone()));
         }
@@ -667,7 +666,7 @@ impl Harness {
         self.gateways[gateway].node.frontend().sessions()
     }
 
-    pub(crate) fn node(&self, gateway: usize) -> &GatewayNode<Memory, gateway::ExchangeFrontend> {
+    pub(crate) fn node(&self, gateway: usize) -> &GatewayNode<Memory, exchange_frontend::ExchangeFrontend> {
         &self.gateways[gateway].node
     }
 

@@ -26,8 +26,13 @@ struct Held {
 impl LogSource {
     /// Copies the whole log, and a snapshot of the engine.
     pub(crate) fn take_snapshot(&self, core: &Core) {
-        let (_, to) =
-            engine_state::snapshot_file::write_to(&core.engine, 1, Cursor::new(Vec::new())).unwrap();
+        let (_, to) = engine_state::snapshots::write_to(
+            core.engine.machine(),
+            &core.engine.checkpoint(),
+            1,
+            Cursor::new(Vec::new()),
+        )
+        .unwrap();
         let mut held = self.0.lock().unwrap();
         held.file = Some(to.into_inner());
         held.frames.clone_from(&core.frames);

@@ -1,10 +1,11 @@
 //! From a connection to a session: Logons, passwords, and second connections of a session.
 
 use crate::harness::{Harness, HarnessConfig};
-use fix::{Config, MemoryOutbox, Output, Secret, Session, Version};
-use gateway::{
-    ConnectionId, PasswordCheck, PasswordVerdict, PasswordVerifier, PendingLogonLimits, ThrottleSettings,
+use exchange_frontend::{
+    PasswordCheck, PasswordVerdict, PasswordVerifier, PendingLogonLimits, ThrottleSettings,
 };
+use fix::{Config, MemoryOutbox, Output, Secret, Session, Version};
+use gateway::ConnectionId;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

@@ -51,7 +51,7 @@ fn refusals_that_were_lost_with_a_gateway_are_sent_by_the_next_one() {
 
 #[test]
 fn refusals_that_were_lost_just_after_a_day_began_are_answered_too() {
-    let limits = node::configuration::SessionLimits { in_flight: 1, ..crate::harness::UNLIMITED };
+    let limits = exchange_config::SessionLimits { in_flight: 1, ..crate::harness::UNLIMITED };
     let mut harness = Harness::with(HarnessConfig { gateways: 2, limits, ..HarnessConfig::default() });
     harness.log_on([0]);
     end_day(&mut harness);

@@ -2,7 +2,7 @@
 //! notice.
 
 use crate::harness::{Harness, HarnessConfig, UNLIMITED};
-use node::configuration::SessionLimits;
+use exchange_config::SessionLimits;
 
 /// Clients 0 and 1 are logged on and have an order `rests` in the book. Their quotas are full again.
 fn with_quota(limits: SessionLimits) -> Harness {

@@ -3,8 +3,8 @@
 
 use crate::exchange::BACKPRESSURE;
 use crate::harness::{Harness, HarnessConfig, UNLIMITED};
+use exchange_config::SessionLimits;
 use gateway::BackpressureLimits;
-use node::configuration::SessionLimits;
 use std::ops::Range;
 use wire::Nanos;
 

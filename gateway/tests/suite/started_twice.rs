@@ -1,6 +1,7 @@
 //! A gateway's process that starts while another one runs under its name, as on another host.
 
 use cluster::{Message, NodeHeartbeat, Role};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, NodeProcess};
 use node::{Clock, Configuration, EXIT_MISCONFIGURED};
 use std::path::Path;
@@ -14,7 +15,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(20);
 /// Starts the gateway of a cluster without any other node.
 fn start_gateway(directory: &Path) -> (Configuration, NodeProcess) {
     let config = LocalPlan::default().write(directory).unwrap();
-    let (binary, log) = (Path::new(env!("CARGO_BIN_EXE_gateway")), directory.join("gateway.log"));
+    let (binary, log) = (&testing::binaries::path_of("gateway"), directory.join("gateway.log"));
     let process = NodeProcess::start(binary, &config, "gateway-1", &log, &[]).unwrap();
     (Configuration::load(&config).unwrap(), process)
 }

@@ -3,7 +3,7 @@
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use ::exchange::Limits;
-use gateway::UsedIdIndex;
+use exchange_frontend::UsedIdIndex;
 use identifiers::{IdLookup, IdOwner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -4,7 +4,7 @@ use super::document::{decimal, moment, unquoted};
 use super::state_at_loggers;
 use super::trial_balance::write_table;
 use anyhow::Context;
-use engine::Exchange;
+use exchange::Exchange;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::PathBuf;

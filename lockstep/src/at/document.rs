@@ -2,8 +2,8 @@
 
 use super::contracts;
 use crate::statement::escape;
-use engine::app::Replica;
-use engine::{BookView, Exchange, LevelView};
+use app::Replica;
+use exchange::{BookView, Exchange, LevelView};
 pub(crate) use fix::amount::format as decimal;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;

@@ -2,12 +2,14 @@
 //! after it.
 
 use anyhow::Context;
+use app::Replica;
 use archive::SnapshotStore;
 pub(crate) use cluster_console::Time;
 use cluster_console::replay::{Span, execute, fresh};
-use engine::app::Replica;
-use engine::{Exchange, Limits, PointInTimeReplay, limits_of};
 use engine_state::snapshots;
+use exchange::{Exchange, Limits};
+use exchange_config::ExchangeConfiguration as _;
+use exchange_state::{PointInTimeReplay, limits_of};
 use journal::{Expected, Stream, scan_with_archive};
 use node::Configuration;
 use std::io::Write;
@@ -112,8 +114,8 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
 /// Converts the time `at` into a cut-off that tells which frames of this log to include. Timestamps alone are
 /// not enough, because an operator may have reset the log's time backwards. The newest snapshot records where
 /// that happened.
-pub(crate) fn locate_time(log: &Path, at: Nanos) -> engine::Moment {
-    engine::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
+pub(crate) fn locate_time(log: &Path, at: Nanos) -> engine_state::Moment {
+    engine_state::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
 }
 
 /// Loads the newest valid snapshot taken at or before `at`, from the directory next to the log.

@@ -4,7 +4,8 @@
 use super::document::moment;
 use super::{Time, state_at_loggers};
 use crate::statement::escape;
-use engine::Exchange;
+use exchange::Exchange;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject, iso};
 use exchange_control::spreadsheet;
 use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
@@ -102,14 +103,7 @@ impl TrialBalanceArgs {
             writeln!(out, "{document:#}")?;
         } else if self.csv {
             let (titles, lines) = report.table_with_subject();
-            write!(out, "{}\r\n", titles.join(","))?;
-            for line in lines {
-                write!(
-                    out,
-                    "{}\r\n",
-                    line.iter().map(|text| spreadsheet::cell(text)).collect::<Vec<_>>().join(",")
-                )?;
-            }
+            out.write_all(&spreadsheet::table(&titles, lines))?;
         } else {
             if let Some((sequence, stamped)) = frame {
                 writeln!(out, "after frame {sequence}, stamped {stamped}")?;

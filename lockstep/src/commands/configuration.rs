@@ -2,8 +2,8 @@
 //! before any node loads the file. `lockstep calendar` shows the upcoming steps of the trading calendar.
 
 use anyhow::{Context, bail, ensure};
+use exchange_config::{Comparison, Contradiction, Definitions, ExchangeConfiguration as _};
 use launcher::stdout;
-use node::configuration::{Comparison, Contradiction, Definitions};
 use node::{Clock, Configuration};
 use std::io::Write;
 use std::path::PathBuf;
@@ -17,17 +17,17 @@ use wire::{Attachments, EventData, Outbound};
 pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
     let (file, mut out) = (configuration.path.display(), stdout());
     super::exposure::print(configuration, &mut out)?;
-    if configuration.calendar.is_none() && !configuration.instruments.is_empty() {
+    if configuration.venue().calendar.is_none() && !configuration.venue().instruments.is_empty() {
         writeln!(
             out,
             "warning: without [calendar] the trading day ends only by `lockstep end-day`, so day orders and limits on the day's volume \
              last until then. For an exchange that never closes, add: [calendar] zone = \"UTC\""
         )?;
     }
-    let controls = &configuration.extensions.price_controls;
+    let controls = &configuration.venue().price_controls;
     let lacks_corridor =
         |terms: &&InstrumentTerms| !controls.get(&{ terms.instrument }).is_some_and(|it| it.interrupts());
-    let mut unguarded = configuration.instruments.iter().filter(lacks_corridor);
+    let mut unguarded = configuration.venue().instruments.iter().filter(lacks_corridor);
     if let Some(first) = unguarded.next() {
         let others = match unguarded.count() {
             0 => "has".to_owned(),
@@ -41,7 +41,7 @@ pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
         )?;
     }
     let (log, upto) = definitions(configuration)?;
-    let Comparison { contradictions, differences, additions, .. } = configuration.compare(&log);
+    let Comparison { contradictions, differences, additions, .. } = configuration.venue().compare(&log);
     if contradictions.is_empty() && differences.is_empty() && additions.is_empty() {
         writeln!(out, "{file} says the same as the log (up to event {upto})")?;
         return Ok(());
@@ -109,7 +109,7 @@ pub(crate) struct CalendarArgs {
 
 pub(crate) fn calendar(args: &CalendarArgs) -> anyhow::Result<()> {
     let configuration = Configuration::load(&args.config)?;
-    let Some(calendar) = &configuration.calendar else {
+    let Some(calendar) = &configuration.venue().calendar else {
         bail!(
             "{} has no section [calendar]: operators open and close the exchange (`lockstep phase`, `lockstep end-day`)",
             args.config.display()

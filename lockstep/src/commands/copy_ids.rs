@@ -2,7 +2,7 @@
 //! rebuild it from all events.
 
 use cluster_console::disk::size;
-use gateway::copy_index;
+use exchange_frontend::copy_index;
 use node::ownership::give_to_owner_of;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -3,6 +3,7 @@
 use anyhow::Context;
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::stdout;
 use node::{Clock, Configuration, Shutdown};
 use secrets::GatewayAddress;

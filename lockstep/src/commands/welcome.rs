@@ -2,6 +2,7 @@
 
 use super::init::KEY_NAME;
 use cluster_console::up::Welcome;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::ApiKey;
 use node::{Configuration, NodeEntry};
 use std::fmt::Write as _;
@@ -14,7 +15,7 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
         |node: &NodeEntry| Some((node.clone(), node.listeners.api?, ApiKey::of_node(node).remove(KEY_NAME)?));
     let (web, api, ApiKey { comp_id, token }) = configuration.nodes.iter().find_map(with_key)?;
     let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
-    let instrument = configuration.instruments.first();
+    let instrument = configuration.venue().instruments.first();
     let mut text = "Lockstep is up.\n".to_owned();
     // The output of `up` often ends up in a log file, so do not print the API token if the cluster is
     // secured.
@@ -30,12 +31,12 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
     };
     let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
     let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
-    if let Some(admin) = configuration.extensions.admin.get(&web.id) {
+    if let Some(admin) = web.listeners.admin {
         let _ = writeln!(text, "  admin {scheme}://{admin}, the operators' page");
         let _ = write!(variables, " ADMIN={scheme}://{admin}");
     }
     let fix = configuration.nodes.iter().find_map(|node| node.listeners.fix);
-    let client = configuration.sessions.iter().find(|session| session.comp_id != comp_id);
+    let client = configuration.venue().sessions.iter().find(|session| session.comp_id != comp_id);
     if let Some((fix, client)) = fix.zip(client) {
         let (sender, target) = (&client.comp_id, &configuration.fix.comp_id);
         let _ = writeln!(text, "  FIX   {fix}, SenderCompID {sender}, TargetCompID {target}");
@@ -56,8 +57,8 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
             &format!(r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1"}}"#),
         );
     }
-    let session = configuration.sessions.iter().find(|session| session.comp_id == comp_id);
-    if let Some(account) = session.and_then(|session| configuration.account_of(session)) {
+    let session = configuration.venue().sessions.iter().find(|session| session.comp_id == comp_id);
+    if let Some(account) = session.and_then(|session| configuration.venue().account_of(session)) {
         text += &post("wallet/accounts", r#"{"account":"alice"}"#);
         let transfer = format!(
             r#"{{"from_account":"{account}","to_account":"alice","amount":"100","currency":"USD","transaction_id":"first"}}"#

@@ -1,6 +1,7 @@
 //! Keeps the import's token off the network: it requires TLS, and chooses the authority that verifies the web node.
 
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use http_common::client::{ClientLimits, HttpClient};
 use node::Configuration;
 use std::path::PathBuf;

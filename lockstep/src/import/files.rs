@@ -4,7 +4,7 @@
 use super::{ImportArgs, note};
 use crate::statement::escape;
 use anyhow::{Context, bail};
-use engine::exchange::limits::MAX_MONEY;
+use exchange::limits::MAX_MONEY;
 use jiff::{SignedDuration, Timestamp};
 use statements::statement::table::{Column, Conventions, Names, Row, Table};
 use statements::statement::text::Text;

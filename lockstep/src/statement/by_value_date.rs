@@ -4,9 +4,9 @@
 use super::output::{Balance, StatementWriter};
 use super::postings::PostingFinder;
 use super::{StatementArgs, decimals};
+use app::Replica;
 use cluster_console::replay::execute;
-use engine::app::Replica;
-use engine::{Cash, Exchange};
+use exchange::{Cash, Exchange};
 use std::io::Write;
 use std::ops::ControlFlow;
 use wire::{Money, Nanos};

@@ -10,10 +10,12 @@ pub use output::escape;
 
 use crate::at::{Time, restore_snapshot};
 use anyhow::{Context, ensure};
+use app::Replica;
 use cluster_console::replay::{Span, execute, fresh};
-use engine::app::Replica;
-use engine::exchange::limits::MAX_CURRENCIES;
-use engine::{Exchange, Limits, limits_of};
+use exchange::limits::MAX_CURRENCIES;
+use exchange::{Exchange, Limits};
+use exchange_config::ExchangeConfiguration as _;
+use exchange_state::limits_of;
 use node::Configuration;
 use output::{Balance, StatementWriter};
 use postings::PostingFinder;

@@ -4,8 +4,8 @@
 use super::StatementArgs;
 use super::postings::Posting;
 use crate::at::document::{decimal, moment};
-use engine::app::Replica;
-use engine::{Cash, Exchange, StateMachine};
+use app::Replica;
+use exchange::{Cash, Exchange};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use wire::strings::is_hidden;

@@ -2,8 +2,8 @@
 
 use crate::at::document::decimal;
 use anyhow::Context;
-use engine::Exchange;
-use engine::app::Replica;
+use app::Replica;
+use exchange::Exchange;
 use orders::{TransferDetails, TransferTracker, ValueDateTracker};
 use std::collections::BTreeMap;
 use wire::batch::MovementId;

@@ -1,5 +1,6 @@
 //! What `lockstep init` writes for dedicated hosts, and the commands that change it. No node is started.
 
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use secrets::Subject;
 use std::process::Command;
@@ -47,7 +48,7 @@ fn hosts_get_every_protection_and_money_only_on_request() {
             let configuration = Folder::init(&format!("{kind}{example}")).0.configuration();
             assert!(!configuration.is_on_loopback());
             assert_eq!(configuration.refusals(&configuration.nodes), [""; 0], "{kind}");
-            assert_eq!(configuration.accounts.is_empty(), example.is_empty(), "{kind}");
+            assert_eq!(configuration.venue().accounts.is_empty(), example.is_empty(), "{kind}");
         }
     }
 }

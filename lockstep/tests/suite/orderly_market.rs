@@ -1,6 +1,7 @@
 //! What members and regulators expect of any market, whatever its rulebook says. Random days are traded under the settings of
 //! `lockstep init`, and with none; an observer judges them by the events alone.
 
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -36,11 +37,11 @@ fn configuration(without: &[&str]) -> Configuration {
 
 fn found(configuration: &Configuration) -> TestVenue {
     let mut venue = TestVenue::empty(LIMITS);
-    for command in configuration.founding() {
+    for command in configuration.venue().founding() {
         let mut buffer = [0; wire::MAX_FRAME_LEN];
         let length = command.write(&mut buffer, Log::origin(CALENDAR.0, CALENDAR.1));
         let mut bytes = buffer[..length].to_vec();
-        frame::attach(&mut bytes, configuration.founding_attachments(&command).get());
+        frame::attach(&mut bytes, configuration.venue().founding_attachments(&command).get());
         let bytes = venue.log.stamp_frame(bytes);
         venue.apply(&bytes);
     }
@@ -287,7 +288,7 @@ impl Day {
 fn trade_days(configuration: &Configuration, corridors: Option<(i64, i64)>) -> BTreeMap<&'static str, u32> {
     let mut counts = BTreeMap::new();
     for seed in 0..12 {
-        let reference = { configuration.instruments[0].bands.reference }.0;
+        let reference = { configuration.venue().instruments[0].bands.reference }.0;
         let observer =
             Observer { corridors, reference, last_auction: reference, counts, ..Observer::default() };
         let mut day =

@@ -72,7 +72,7 @@ impl Scrubber {
             passes.clone(),
         );
         let snapshots = SnapshotStore::open_read_only(&configuration.data_of(node).join("snapshots"));
-        let rate = configuration.extensions.scrub_rate;
+        let rate = configuration.log.scrub_rate;
         Self { journals, snapshots, copies, reports, rate, damaged: BTreeSet::new(), bytes, passes }
     }
 

@@ -327,8 +327,10 @@ fn a_log_on_a_full_disk_continues_after_its_segments_are_relocated() {
     append(&history.frames[..10_000]);
     disk.fill();
     let arguments = ["relocate", log.to_str().unwrap(), "--to", dir.path().to_str().unwrap()];
-    run_tool(env!("CARGO_BIN_EXE_logger"), &arguments);
-    assert!(run_tool(env!("CARGO_BIN_EXE_logger"), &arguments).contains(": 0 segments"));
+    run_tool(testing::binaries::path_of("logger").to_str().unwrap(), &arguments);
+    assert!(
+        run_tool(testing::binaries::path_of("logger").to_str().unwrap(), &arguments).contains(": 0 segments")
+    );
     append(&history.frames[10_000..]);
     assert_eq!(disk.verify().last, history.last());
 }

@@ -1,7 +1,8 @@
 //! An exchange is founded once: the next leader stamps the missing commands, and none twice.
 
 use cluster::{StreamState, StreamUpdate};
-use node::{Configuration, FoundingCommand};
+use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
+use node::Configuration;
 use sequencer::Stamper;
 use std::path::Path;
 use wire::command::{CommitStart, EpochOpen, EpochStart, LoggerMember, MAX_LOGGERS, RulesVersion, Tick};
@@ -9,7 +10,7 @@ use wire::*;
 
 fn founding() -> Vec<FoundingCommand> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/one-machine.toml");
-    Configuration::load(&path).unwrap().founding()
+    Configuration::load(&path).unwrap().venue().founding()
 }
 
 /// A log over several epochs.

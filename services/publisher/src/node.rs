@@ -4,14 +4,14 @@
 //! positions of its files. After a restart the node replays events with its channels muted, so that no
 //! message is multicast twice.
 
-use crate::checkpoint;
 use crate::checksums::Checksums;
 use crate::depth::DepthFeed;
 use crate::fix_feed::{SessionSender, UpdateCollector, UpdateSender};
 use crate::repair::Scrubber;
-use crate::{Feed, FeedChannel};
+use crate::{Feed, FeedChannel, checkpoint};
 use anyhow::Context;
 use archive::{ClientError, HistoryClient};
+use exchange_config::ExchangeConfiguration as _;
 use follower::{Checkpoints, EventPosition, FollowerNode, Received, View};
 use market::{CandleStore, ClosedCandle};
 use node::configuration::FeedFormat;
@@ -85,7 +85,7 @@ impl PublisherNode {
         candles: CandleStore,
     ) -> Self {
         let (configuration, limits) = (&started.description, limits(&started.description));
-        let format = configuration.publisher_settings(&started.node).feed_format;
+        let format = started.node.publisher.feed_format;
         Self {
             feed: Feed::with_format(&limits, format),
             fix: None,
@@ -294,7 +294,7 @@ fn last_event(logger: Peer) -> Option<Outbound> {
 
 /// Capacities that match the engine's limits.
 fn limits(configuration: &Configuration) -> market::Limits {
-    let engine = &configuration.engine;
+    let engine = &configuration.venue().engine;
     let books = orders::Limits {
         // Add one slot for the incoming order that is being matched.
         open_orders: engine.resting_orders + 1,

@@ -22,7 +22,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let Started { description: configuration, node, clock, shutdown, .. } = started;
     let (clock, data) = (*clock, configuration.data_of(node));
     let group = node.feed.expect("validated: every publisher has a feed");
-    let file = data.join(feed_file(configuration.publisher_settings(node).feed_format));
+    let file = data.join(feed_file(node.publisher.feed_format));
     let archive = Some(file.clone());
     let config = ChannelConfig { stream: StreamKind::Market, group, bind: node.address, archive };
     let channel = FeedChannel::open(configuration, node, &config)?;

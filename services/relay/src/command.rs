@@ -4,6 +4,7 @@ use crate::receiver;
 use crate::takeover::{CopyExtent, receiving_loggers};
 use crate::tls::TlsFiles;
 use clap::Subcommand;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use restore::{Files, Source, Target, Until};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -91,7 +92,7 @@ fn take_over(data: &std::path::Path, target: Target<'_>, accepted: bool) -> anyh
     node::args::keep_new_files_private();
     let source =
         Source::open(Files::Directory(data), site.cluster_id(), Some(Until::Frame(extent.last.seq)))?;
-    let replayer = engine_state::exchange_replayer(target.configuration);
+    let replayer = exchange_state::exchange_replayer(target.configuration);
     restore::install(&source, target, &replayer, &mut std::io::stdout())?;
     for logger in target.loggers {
         println!("{} continues with it: {}", logger.name, site.data_of(logger).display());

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 /// Sends the log of a cluster to another site, stores it there, and starts that site with it.
 #[derive(Parser)]
-#[command(version = node::args::version(), args_conflicts_with_subcommands = true)]
+#[command(version = exchange_config::version(), args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<SiteCommand>,
@@ -27,7 +27,7 @@ fn main() -> ExitCode {
 fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.command, arguments.run) {
         (Some(command), _) => command.run(),
-        (None, Some(run)) => relay::run(&node::start(&run, Role::Relay)?),
+        (None, Some(run)) => relay::run(&exchange_config::start(&run, Role::Relay)?),
         (None, None) => {
             anyhow::bail!("pass `--config FILE --node NAME` to ship a log, or `keep`, or `takeover`")
         }

@@ -10,7 +10,8 @@ use crate::reporter::{ReportError, Reporter, Settings};
 use crate::retry::Retry;
 use crate::store::{PROBLEM, Store, StoreError};
 use anyhow::Context;
-use engine_state::{PointInTimeReplay, limits_of};
+use exchange_config::ExchangeConfiguration as _;
+use exchange_state::{PointInTimeReplay, limits_of};
 use follower::{
     Checkpoints, EventPosition, Follower, FollowerNode, NotInHistory, Progress, Received, StatusThread, View,
 };
@@ -280,7 +281,7 @@ pub(crate) fn point_in_time(started: &Started, folder: &str) -> anyhow::Result<P
 
 /// The trading days of the exchange's calendar, or UTC days if it has none.
 pub(crate) fn trading_days(configuration: &Configuration) -> TradingDays {
-    let Some(calendar) = configuration.calendar.clone() else { return TradingDays::default() };
+    let Some(calendar) = configuration.venue().calendar.clone() else { return TradingDays::default() };
     TradingDays::new(move |at| {
         let day = calendar.trading_day(at);
         TradingDay { date: day.date, begin: day.begin, end: day.end }

@@ -11,9 +11,9 @@ use crate::rate_limit::RateLimiter;
 use crate::router::OrderRouter;
 use crate::state::ExchangeState;
 use cluster::Status;
+use exchange_config::{ExchangeConfiguration as _, WebSettings};
 use follower::Progress;
 use http_common::monitoring::RequestMonitor;
-use node::configuration::Web;
 use node::{Clock, Configuration};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
@@ -84,7 +84,7 @@ impl App {
 
     /// The configured limits and permissions of web nodes.
     #[must_use]
-    pub(crate) fn settings(&self) -> &Web {
-        &self.configuration.web
+    pub(crate) fn settings(&self) -> &WebSettings {
+        &self.configuration.venue().web
     }
 }

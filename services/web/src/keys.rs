@@ -22,8 +22,8 @@
 //! Errors name the key but never show its secrets.
 
 use anyhow::Context;
+use exchange_config::{ExchangeConfiguration as _, SessionEntry};
 use fix::{Secret, Version};
-use node::configuration::SessionEntry;
 use node::process::spawn_essential;
 use node::{Configuration, Shutdown};
 use secrets::{CHECK_INTERVAL, WatchedFiles};
@@ -114,7 +114,7 @@ impl ApiKeys {
         for (name, entry) in entries {
             // Pasted text often has blanks around it.
             let (comp_id, token) = (entry.comp_id.trim(), entry.token.trim());
-            let session = configuration.sessions.iter().find(|session| session.comp_id == comp_id);
+            let session = configuration.venue().sessions.iter().find(|session| session.comp_id == comp_id);
             let session =
                 session.with_context(|| format!("key \"{name}\": no [[session]] has its comp_id"))?;
             anyhow::ensure!(

@@ -2,11 +2,12 @@
 
 #![forbid(unsafe_code)]
 
-use clap::Parser;
 use cluster::Role;
-use node::NodeArgs;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    node::exit(node::start(&NodeArgs::parse(), Role::Web).and_then(|started| web::run(&started)))
+    node::exit(
+        exchange_config::start(&exchange_config::node_arguments(), Role::Web)
+            .and_then(|started| web::run(&started)),
+    )
 }

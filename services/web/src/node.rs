@@ -24,6 +24,7 @@ use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
 use http_common::monitoring::RequestMonitor;
 use http_common::server::{ServerLimits, serve_on};
@@ -58,7 +59,7 @@ const MAX_DEFAULT_THREADS: usize = 4;
 /// The node cannot start, or one of its threads has failed.
 pub fn run(started: &Started) -> anyhow::Result<()> {
     // The public and the private listener may each have this many connections.
-    let connections = started.description.web.max_connections.saturating_mul(2);
+    let connections = started.description.venue().web.max_connections.saturating_mul(2);
     node::client_files::provide(connections, "web.max_connections");
     let keys = read_keys(started)?;
     let shared = Shared::new(started, &keys);
@@ -155,7 +156,7 @@ impl<'a> Servers<'a> {
         // Allow only one blocking thread for file I/O, so that one customer's reads cannot use every core.
         let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
         let reads = reads.context("cannot create the runtime for reads")?;
-        let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
+        let payments = configuration.venue().web.payments.as_ref().filter(|_| keys.trusted.is_some());
         let payments = payments.map(api::funding::Payments::open).transpose()?;
         let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
         secrets::report_expiry(
@@ -195,14 +196,14 @@ impl<'a> Servers<'a> {
             self.listen(slice::from_ref(&self.public), address, routes, Listener::Public)?;
         }
         let mut threads = Vec::new();
-        if let Some(&address) = configuration.extensions.admin.get(&node.id) {
+        if let Some(address) = node.listeners.admin {
             threads.extend(self.start_admin(address, &keys)?);
         }
         if let Some(address) = node.listeners.api {
             let routes = api::private(&self.app(keys, router), Listener::Private.field());
             self.listen(&self.private, address, routes, Listener::Private)?;
         }
-        if let Some(file) = &configuration.extensions.webhooks {
+        if let Some(file) = &configuration.venue().web.webhooks {
             let (sending, app) = (runtime()?, self.app(ApiKeys::default(), None));
             crate::webhooks::start(
                 file,
@@ -328,7 +329,7 @@ fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
     match std::fs::create_dir_all(&directory) {
         Ok(()) => {
             let mut state = state.with_history(directory);
-            state.history.trims_postings = started.description.extensions.kept_postings.is_some();
+            state.history.trims_postings = started.description.archive.postings.is_some();
             state
         }
         Err(error) => {
@@ -339,12 +340,12 @@ fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
 }
 
 fn server_limits(configuration: &Configuration) -> ServerLimits {
-    let web = &configuration.web;
+    let web = &configuration.venue().web;
     ServerLimits {
         max_connections: web.max_connections,
         max_per_address: web.max_per_address,
         blocked: web.blocked.clone(),
-        proxies: configuration.extensions.web_proxies.clone(),
+        proxies: web.proxies.clone(),
         stall_timeout: Duration::from_secs(30),
         head_timeout: Duration::from_secs(15),
         max_head_bytes: 16 << 10,
@@ -356,7 +357,7 @@ fn server_limits(configuration: &Configuration) -> ServerLimits {
 /// threads and to other nodes on the same host.
 fn threads_for_changes(configuration: &Configuration) -> usize {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    configuration.extensions.web_threads.unwrap_or((cores / 2).min(MAX_DEFAULT_THREADS)).max(1)
+    configuration.venue().web.threads.unwrap_or((cores / 2).min(MAX_DEFAULT_THREADS)).max(1)
 }
 
 /// Creates a single-threaded runtime. A work-stealing runtime would reorder a WebSocket's requests.
@@ -410,7 +411,7 @@ fn trust(GatewayTls { authority, name }: &GatewayTls) -> anyhow::Result<TlsTrust
 /// Sizes the state from the engine's limits. Trades must be kept for as long as the engine can correct them,
 /// because a correction changes balances.
 pub(crate) fn limits(configuration: &Configuration) -> market::Limits {
-    let engine = &configuration.engine;
+    let engine = &configuration.venue().engine;
     let books = orders::Limits {
         open_orders: engine.resting_orders + 1,
         executions: engine.trades,

@@ -1,5 +1,6 @@
 //! Request rate limits per IP address, API key and customer.
 
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -76,10 +77,10 @@ fn debt(clients: &BTreeMap<Client, Nanos>, now: Nanos, client: Client) -> Nanos 
 
 impl RateLimiter {
     /// Creates a limiter with the configured rates multiplied by `times`.
-    pub(crate) fn of(Configuration { web, extensions, .. }: &Configuration, times: u32) -> Self {
+    pub(crate) fn of(configuration: &Configuration, times: u32) -> Self {
+        let web = &configuration.venue().web;
         Self::new(
-            [web.max_rate, web.max_key_rate, extensions.max_customer_rate]
-                .map(|rate| rate.saturating_mul(times)),
+            [web.max_rate, web.max_key_rate, web.max_customer_rate].map(|rate| rate.saturating_mul(times)),
         )
     }
 

@@ -5,7 +5,7 @@ use crate::state::ExchangeState;
 use crate::wallet::remove_postings;
 use follower::Progress;
 use market::archived;
-use node::{Configuration, Started};
+use node::Started;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -20,9 +20,8 @@ pub(crate) fn start(
     state: &Arc<RwLock<ExchangeState>>,
     progress: &Progress,
 ) -> io::Result<()> {
-    let Configuration { archive, extensions, .. } = &started.description;
-    let (kept_history, kept_postings, root) =
-        (archive.history, extensions.kept_postings, archive.directory.clone());
+    let archive = &started.description.archive;
+    let (kept_history, kept_postings, root) = (archive.history, archive.postings, archive.directory.clone());
     let directory =
         state.read().unwrap_or_else(PoisonError::into_inner).history.directory().map(Path::to_owned);
     let Some(directory) = directory.filter(|_| kept_history.or(kept_postings).is_some()) else {

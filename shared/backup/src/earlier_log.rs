@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// One of them does, or cannot be read, as when its storage is not mounted.
 pub fn check_no_earlier_log(configuration: &Configuration) -> anyhow::Result<()> {
-    if let Some(schedule) = &configuration.extensions.backup {
+    if let Some(schedule) = &configuration.backup {
         check("backup.to", &schedule.to, place::holds_log(&schedule.to))?;
     }
     if let Some(archive) = &configuration.archive.directory {

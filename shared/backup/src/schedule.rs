@@ -45,7 +45,7 @@ impl Schedule {
     /// The thread cannot be started.
     pub fn start(started: &Started) -> anyhow::Result<Option<Self>> {
         let Started { description: configuration, clock, metrics, .. } = started;
-        let Some(schedule) = configuration.extensions.backup.clone() else { return Ok(None) };
+        let Some(schedule) = configuration.backup.clone() else { return Ok(None) };
         let [interval, completed, damaged, vanished, of_other_log] = [(); 5].map(|()| Gauge::default());
         interval.set(seconds(schedule.every));
         metrics.add("lockstep_backup_interval_seconds", "The time between two scheduled backups", interval);

@@ -2,15 +2,14 @@
 
 use crate::up::Welcome;
 use app::Agenda;
-use cluster::Schema;
 use engine_state::Replayer;
-use node::{Configuration, Service, Started};
+use node::{Configuration, Dialect, Service, Started};
 use std::path::{Path, PathBuf};
 
 /// Supplies the application-specific part of each role.
 pub trait Application: Sync {
-    /// The schema of the application's messages.
-    fn schema(&self) -> &'static dyn Schema;
+    /// The application's schema, and the reader of its configuration.
+    fn dialect(&self) -> Dialect;
 
     /// The source of the commands that sequencers generate on their own.
     fn agenda(&self, configuration: &Configuration) -> Box<dyn Agenda>;

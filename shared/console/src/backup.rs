@@ -1,12 +1,10 @@
 //! `lockstep backup` and `lockstep restore`.
 
-use crate::Application;
-use crate::Time;
+use crate::{Application, Time};
 use anyhow::{anyhow, ensure};
 use backup::{Download, is_url};
 use cluster::Role;
-use cluster::Schema;
-use node::{Configuration, NodeEntry};
+use node::{Configuration, Dialect, NodeEntry};
 use restore::{Files, Source, Target, Until};
 use std::io::Write;
 use std::net::{Ipv4Addr, UdpSocket};
@@ -30,9 +28,9 @@ impl BackupArgs {
     ///
     /// # Errors
     /// The backup is not complete, or an earlier part of it is missing.
-    pub fn run(&self, schema: &'static dyn Schema, out: &mut dyn Write) -> anyhow::Result<()> {
+    pub fn run(&self, dialect: Dialect, out: &mut dyn Write) -> anyhow::Result<()> {
         node::args::keep_new_files_private();
-        let taken = backup::take(&Configuration::load_for(schema, &self.config)?, &self.to, None)?;
+        let taken = backup::take(&Configuration::load_for(dialect, &self.config)?, &self.to, None)?;
         writeln!(out, "{} {taken}", self.to)?;
         taken.damage.map_or(Ok(()), |damage| Err(anyhow!(damage)))
     }
@@ -77,7 +75,7 @@ impl RestoreArgs {
     /// The source is damaged or not usable, a node runs, or the data cannot be written.
     pub fn run(&self, application: &dyn Application, out: &mut dyn Write) -> anyhow::Result<()> {
         node::args::keep_new_files_private();
-        let configuration = Configuration::load_for(application.schema(), &self.config)?;
+        let configuration = Configuration::load_for(application.dialect(), &self.config)?;
         let loggers = if self.accept_loss { self.local_loggers(&configuration)? } else { Vec::new() };
         let target = Target { configuration: &configuration, loggers: &loggers, interface: self.interface };
         if self.accept_loss {

@@ -2,10 +2,9 @@
 //! either the status reports of a running cluster or a scan of a local directory.
 
 use anyhow::{Context, ensure};
-use cluster::Schema;
 use launcher::stdout;
 use node::disk::{Disk, DiskUsage, FileUsage, Growth, NodeFiles, days_until_full, retention};
-use node::{Clock, Configuration, NodeEntry, Shutdown};
+use node::{Clock, Configuration, Dialect, NodeEntry, Shutdown};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -59,16 +58,16 @@ struct SharedDisk<'a> {
 ///
 /// # Errors
 /// The configuration or the directory cannot be read, or no node has sent its status.
-pub fn disk(schema: &'static dyn Schema, arguments: &DiskArgs) -> anyhow::Result<()> {
+pub fn disk(dialect: Dialect, arguments: &DiskArgs) -> anyhow::Result<()> {
     let (nodes, configuration) = match &arguments.directory {
         Some(directory) => {
             let configuration =
-                arguments.config.as_deref().map(|path| Configuration::load_for(schema, path)).transpose()?;
+                arguments.config.as_deref().map(|path| Configuration::load_for(dialect, path)).transpose()?;
             (in_directory(directory, configuration.as_ref())?, configuration)
         }
         None => {
             let path = arguments.config.clone().unwrap_or_else(|| PathBuf::from("cluster.toml"));
-            let configuration = Configuration::load_for(schema, &path)?;
+            let configuration = Configuration::load_for(dialect, &path)?;
             (of_cluster(&configuration, arguments.interface)?, Some(configuration))
         }
     };

@@ -1,9 +1,9 @@
 //! `lockstep found` lets a new cluster begin its log, after looking for any sign that the cluster is not new.
 
 use anyhow::{Context, bail, ensure};
-use cluster::{Role, Schema};
+use cluster::Role;
 use journal::{Expected, JournalError};
-use node::{Configuration, FoundingOrder, NodeEntry, console_name};
+use node::{Configuration, Dialect, FoundingOrder, NodeEntry, console_name};
 use std::io::Write;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::ops::ControlFlow;
@@ -30,8 +30,8 @@ impl FoundArgs {
     ///
     /// # Errors
     /// The cluster has a log, a backup or an archive, or this host has no supervisor to carry out the order.
-    pub fn run(&self, schema: &'static dyn Schema, out: &mut dyn Write) -> anyhow::Result<()> {
-        let configuration = Configuration::load_for(schema, &self.config)?;
+    pub fn run(&self, dialect: Dialect, out: &mut dyn Write) -> anyhow::Result<()> {
+        let configuration = Configuration::load_for(dialect, &self.config)?;
         let may_run_here = |node: &NodeEntry| {
             let host = configuration.listen_host(node).or(node.known_host());
             host.is_some_and(|host| UdpSocket::bind((host, 0)).is_ok())

@@ -1,12 +1,11 @@
 //! `lockstep health` queries a process's readiness, for container images that have no other HTTP client.
 
-use anyhow::{Context, ensure};
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use anyhow::{anyhow, ensure};
+use std::io::Write as _;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
-const MAX_RESPONSE_LEN: u64 = 64 << 10;
 
 /// The options of `lockstep health`.
 #[derive(Clone, Debug, clap::Args)]
@@ -25,14 +24,9 @@ pub fn health(args: &HealthArgs) -> anyhow::Result<()> {
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    let ask = || {
-        let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
-        stream.write_all(b"GET /readyz HTTP/1.0\r\n\r\n")?;
-        std::io::read_to_string(stream.take(MAX_RESPONSE_LEN))
-    };
-    let response = ask().with_context(|| format!("no process answers at {address}"))?;
-    let body = response.split_once("\r\n\r\n").map_or("", |(_, body)| body.trim_end());
-    ensure!(response.split(' ').nth(1) == Some("200"), "not ready: {body}");
+    let (status, body) = http_common::client::get_blocking(address, "/readyz", TIMEOUT)
+        .map_err(|error| anyhow!("no process answers at {address}: {error}"))?;
+    let body = body.trim_end();
+    ensure!(status == 200, "not ready: {body}");
     Ok(writeln!(launcher::stdout(), "{body}")?)
 }

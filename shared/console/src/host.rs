@@ -92,8 +92,8 @@ impl HostArgs {
 
 /// Runs the node or the process.
 pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyhow::Result<()> {
-    let schema = application.schema();
-    let mut configuration = Configuration::load_for(schema, &arguments.config)?;
+    let dialect = application.dialect();
+    let mut configuration = Configuration::load_for(dialect, &arguments.config)?;
     if let Some(mut process) = configuration.process(&arguments.node).cloned() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         process.threads = configuration.threads_of(&process, cores);
@@ -118,7 +118,7 @@ pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyho
         node: arguments.node.clone(),
         with_parent: arguments.with_parent,
     };
-    let (probe, started) = (arguments.probe([entry])?, node::args::start_for(schema, &node, entry.role)?);
+    let (probe, started) = (arguments.probe([entry])?, node::args::start_for(dialect, &node, entry.role)?);
     arguments.check_floor(&started.description, &started.node)?;
     probe.watch(&started);
     run_role(application, &started)

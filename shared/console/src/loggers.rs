@@ -6,7 +6,7 @@ use archive::{HistoryClient, SnapshotEntry};
 use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{Message, Role};
-use node::{Clock, Configuration, NodeEntry, Shutdown};
+use node::{Clock, Configuration, Dialect, NodeEntry, Shutdown};
 use seal::Peer;
 use serde_json::json;
 use std::io::Write;
@@ -35,8 +35,8 @@ pub struct SnapshotArgs {
 }
 
 /// Requests a snapshot, and prints which loggers have it.
-pub fn snapshot(schema: &'static dyn Schema, arguments: &SnapshotArgs) -> anyhow::Result<()> {
-    let configuration = Configuration::load_for(schema, &arguments.config)?;
+pub fn snapshot(dialect: Dialect, arguments: &SnapshotArgs) -> anyhow::Result<()> {
+    let configuration = Configuration::load_for(dialect, &arguments.config)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let clock = Clock::start();
     let loggers: Vec<_> = configuration
@@ -135,8 +135,8 @@ impl LoggerState<'_> {
 }
 
 /// Prints the state of the loggers, or frames of the log.
-pub fn wal(schema: &'static dyn Schema, arguments: &WalArgs) -> anyhow::Result<()> {
-    let configuration = Configuration::load_for(schema, &arguments.config)?;
+pub fn wal(dialect: Dialect, arguments: &WalArgs) -> anyhow::Result<()> {
+    let configuration = Configuration::load_for(dialect, &arguments.config)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut monitor = ClusterMonitor::open(configuration.clone(), arguments.interface)?;
     let loggers: Vec<&NodeEntry> = configuration.nodes_of(Role::Logger).collect();
@@ -163,7 +163,7 @@ pub fn wal(schema: &'static dyn Schema, arguments: &WalArgs) -> anyhow::Result<(
         .collect();
     let mut out = launcher::stdout();
     match arguments.from {
-        Some(from) => frames(schema, &states, Seq(from), arguments.count, &mut out),
+        Some(from) => frames(dialect.schema, &states, Seq(from), arguments.count, &mut out),
         None if arguments.json => objects(&states, &mut out),
         None => table(&states, &mut out),
     }

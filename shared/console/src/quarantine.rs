@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{Message, OperatorRequest, Quarantine, Role, SignedInstruction, StoppedEngine};
-use node::{Configuration, Shutdown};
+use node::{Configuration, Dialect, Shutdown};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::Ipv4Addr;
@@ -80,9 +80,9 @@ impl QuarantineMonitor {
 }
 
 /// Shows the command, asks for a confirmation, and sends the decision.
-pub fn quarantine(schema: &'static dyn Schema, args: &QuarantineArgs) -> anyhow::Result<()> {
+pub fn quarantine(dialect: Dialect, args: &QuarantineArgs) -> anyhow::Result<()> {
     let ClusterArgs { config, interface, patience } = &args.target;
-    let configuration = Configuration::load_for(schema, config)?;
+    let configuration = Configuration::load_for(dialect, config)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut out = launcher::stdout();
     let mut state = QuarantineMonitor::open(configuration, *interface)?;
@@ -106,7 +106,7 @@ pub fn quarantine(schema: &'static dyn Schema, args: &QuarantineArgs) -> anyhow:
     }
     let Some((engine, stopped)) = state.stopped_at(seq) else { return Err(no_stopped_engine(&state, args)) };
     let at = stopped.at;
-    writeln!(out, "{}\n", cluster::text::frame_line(schema, &stopped.frame))?;
+    writeln!(out, "{}\n", cluster::text::frame_line(dialect.schema, &stopped.frame))?;
     writeln!(out, "{} stops before it: {}", state.monitor.name(engine), stopped.panic_message)?;
     if let Some((logger, events)) = state.find_later_event(engine) {
         bail!(
@@ -117,7 +117,7 @@ pub fn quarantine(schema: &'static dyn Schema, args: &QuarantineArgs) -> anyhow:
             state.monitor.name(engine)
         );
     }
-    writeln!(out, "\n{}\n", consequences(schema))?;
+    writeln!(out, "\n{}\n", consequences(dialect.schema))?;
     let question = format!("Leave out frame {seq}?");
     if !args.identity.yes {
         confirm(&question, &seq.to_string())?;
@@ -125,7 +125,7 @@ pub fn quarantine(schema: &'static dyn Schema, args: &QuarantineArgs) -> anyhow:
     let Some(signed) = args.identity.sign(&mut state.monitor, OperatorRequest::Quarantine(at))? else {
         return Ok(());
     };
-    submit(&mut InstructionClient::open(schema, &args.target)?, at, &signed, &mut out)
+    submit(&mut InstructionClient::open(dialect, &args.target)?, at, &signed, &mut out)
 }
 
 fn consequences(schema: &dyn Schema) -> &'static str {

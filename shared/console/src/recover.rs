@@ -7,14 +7,13 @@ mod supervisors;
 
 use crate::operator::{self, ClusterArgs, Identity, InstructionClient};
 use anyhow::{Context, bail, ensure};
-use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{
     Grant, LeaderHeartbeat, Message, OperatorRequest, QuorumLoss, RecoveryOrder, Role, SignedInstruction,
     SurvivingLogger,
 };
 use node::configuration::Durability;
-use node::{Configuration, NodeEntry, Shutdown};
+use node::{Configuration, Dialect, NodeEntry, Shutdown};
 use shown::{Loss, ShownLoss};
 use signs_of_life::check_that_votes_are_gone;
 use std::fmt::Write as _;
@@ -272,9 +271,9 @@ fn best_log_end(short: &QuorumLoss) -> Option<Position> {
 }
 
 /// Shows the remaining logs. With `--accept-loss`, makes the cluster continue with them.
-pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Result<()> {
+pub fn recover(dialect: Dialect, args: &RecoverArgs) -> anyhow::Result<()> {
     let ClusterArgs { config, interface, patience } = &args.target;
-    let configuration = Configuration::load_for(schema, config)?;
+    let configuration = Configuration::load_for(dialect, config)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut out = launcher::stdout();
     let mut state = RecoveryMonitor::open(configuration, *interface)?;
@@ -314,7 +313,7 @@ pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Resul
     let Some(signed) = identity.sign(&mut state.monitor, OperatorRequest::Recover(recovery.clone()))? else {
         return Ok(());
     };
-    submit(&mut InstructionClient::open(schema, &args.target)?, &recovery, &signed, &mut out)?;
+    submit(&mut InstructionClient::open(dialect, &args.target)?, &recovery, &signed, &mut out)?;
     shown.clear();
     Ok(())
 }
@@ -412,6 +411,7 @@ pub fn submit(
 mod tests {
     use super::*;
     use cluster::{Electorate, Voter};
+    use exchange_config::ExchangeConfiguration as _;
     use launcher::LocalPlan;
     use std::path::Path;
     use wire::{Epoch, Incarnation, Seq};

@@ -4,8 +4,8 @@
 use crate::init::remove_nodes;
 use crate::operator::{ClusterArgs, Identity, InstructionClient, nodes};
 use anyhow::{Context, ensure};
-use cluster::{NodeOperation, OperatorRequest, Role, Schema};
-use node::{Configuration, NodeEntry, Voters};
+use cluster::{NodeOperation, OperatorRequest, Role};
+use node::{Configuration, Dialect, NodeEntry, Voters};
 use std::io::Write;
 
 /// The options of the command.
@@ -28,8 +28,8 @@ fn may_vote(node: &&NodeEntry) -> bool {
 impl RemoveHostArgs {
     /// Asks for confirmation, removes the hosts' loggers and supervisors from the voting membership one at a
     /// time, and then updates the configuration file.
-    pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        let mut client = InstructionClient::open(schema, &self.target)?;
+    pub fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
+        let mut client = InstructionClient::open(dialect, &self.target)?;
         let (configuration, mut out) = (client.configuration().clone(), launcher::stdout());
         let mut leaving = self.named(&configuration)?;
         let mut voters = known_voters(&mut client)?;
@@ -52,7 +52,7 @@ impl RemoveHostArgs {
         for node in leaving {
             // Open a new client for each removal, so that each gets the full `--patience` timeout.
             let (mut client, operation) =
-                (InstructionClient::open(schema, &self.target)?, NodeOperation::Remove(node.id));
+                (InstructionClient::open(dialect, &self.target)?, NodeOperation::Remove(node.id));
             let request = OperatorRequest::Node(operation);
             let Some(signed) = self.identity.sign(&mut client.monitor, request)? else {
                 return Ok(());

@@ -1,11 +1,10 @@
 //! `lockstep status`, `lockstep events` and `lockstep hops`: what a running cluster reports.
 
 use anyhow::Context;
-use cluster::Schema;
 use cluster::text::Utc;
 use launcher::metrics::OrderLatency;
 use launcher::stdout;
-use node::{Clock, Configuration, NodeEntry, Shutdown, console_name};
+use node::{Clock, Configuration, Dialect, NodeEntry, Shutdown, console_name};
 use serde_json::{Value, json};
 use std::io::{IsTerminal, Write};
 use std::net::Ipv4Addr;
@@ -96,20 +95,20 @@ pub struct StatusArgs {
 
 impl StatusArgs {
     /// Prints the status.
-    pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
+    pub fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
         let &Self { ref config, interface, once, json, network, until, patience, ref without } = self;
         let format = if network && !json { OutputFormat::Network } else { OutputFormat::of(json) };
         match until {
-            Some(until) => status_until(schema, config, interface, until, without, patience, format),
-            None => status(schema, config, interface, once || json || network, format),
+            Some(until) => status_until(dialect, config, interface, until, without, patience, format),
+            None => status(dialect, config, interface, once || json || network, format),
         }
     }
 }
 
 /// Loads the configuration, and keeps resolving its host names. A host may get its name or a new address
 /// while the console waits for it, as a container does.
-fn load_for_watching(schema: &'static dyn Schema, path: &Path) -> anyhow::Result<Configuration> {
-    let configuration = Configuration::load_for(schema, path)?;
+fn load_for_watching(dialect: Dialect, path: &Path) -> anyhow::Result<Configuration> {
+    let configuration = Configuration::load_for(dialect, path)?;
     configuration.follow_names(&[])?;
     Ok(configuration)
 }
@@ -123,13 +122,13 @@ fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 
 /// Shows the status of a running cluster, once or live.
 fn status(
-    schema: &'static dyn Schema,
+    dialect: Dialect,
     config: &Path,
     interface: Option<Ipv4Addr>,
     once: bool,
     format: OutputFormat,
 ) -> anyhow::Result<()> {
-    let configuration = load_for_watching(schema, config)?;
+    let configuration = load_for_watching(dialect, config)?;
     let mut board = StatusBoard::open(&configuration, interface)?;
     let clock = Clock::start();
     let update = |board: &mut StatusBoard| {
@@ -148,7 +147,7 @@ fn status(
 /// Waits until a running cluster has reached this state, for at most `patience` seconds, and shows its
 /// status.
 fn status_until(
-    schema: &'static dyn Schema,
+    dialect: Dialect,
     config: &Path,
     interface: Option<Ipv4Addr>,
     until: TargetState,
@@ -156,7 +155,7 @@ fn status_until(
     patience: u64,
     format: OutputFormat,
 ) -> anyhow::Result<()> {
-    let configuration = load_for_watching(schema, config)?;
+    let configuration = load_for_watching(dialect, config)?;
     let is_settled = matches!(until, TargetState::Settled);
     anyhow::ensure!(is_settled || without.is_empty(), "--without needs --until settled");
     // `--without` may name a process that the configuration lacks. While a cluster grows, the file with the
@@ -242,9 +241,9 @@ pub struct EventsArgs {
 
 /// Prints the past decisions (such as elections) that the supervisors still remember, and then each cluster
 /// event as it happens.
-pub fn events(schema: &'static dyn Schema, args: &EventsArgs) -> anyhow::Result<()> {
+pub fn events(dialect: Dialect, args: &EventsArgs) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
-    let mut monitor = ClusterMonitor::open(load_for_watching(schema, &args.config)?, args.interface)?;
+    let mut monitor = ClusterMonitor::open(load_for_watching(dialect, &args.config)?, args.interface)?;
     let mut detector = EventDetector::default();
     let seconds = args.seconds.unwrap_or(u64::MAX);
     let until = monitor.now().saturating_add(Nanos(seconds.saturating_mul(Nanos::SECOND.0)));
@@ -278,8 +277,8 @@ pub struct HopsArgs {
 }
 
 /// Prints the latency of requests, stage by stage, since the start of the gateways.
-pub fn hops(schema: &'static dyn Schema, args: &HopsArgs) -> anyhow::Result<()> {
-    let latency = OrderLatency::read(&Configuration::load_for(schema, &args.config)?)?;
+pub fn hops(dialect: Dialect, args: &HopsArgs) -> anyhow::Result<()> {
+    let latency = OrderLatency::read(&Configuration::load_for(dialect, &args.config)?)?;
     writeln!(launcher::stdout(), "{latency}")?;
     Ok(())
 }

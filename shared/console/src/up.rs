@@ -1,9 +1,8 @@
 //! `lockstep up` starts all processes of a cluster on this machine and shows the status of its nodes.
 
-use crate::Application;
 use crate::init::{DATA_DIRECTORY, count};
-use crate::program_name;
 use crate::restart_delay::RestartDelay;
+use crate::{Application, program_name};
 use anyhow::Context;
 use cluster::Role;
 use cluster::closure::{EXCHANGE_BELOW_FLOOR, SERVICE_BELOW_FLOOR};
@@ -106,7 +105,7 @@ impl UpArgs {
     /// Loads the configuration. If the default file does not exist, first generates one for development.
     fn configuration(&self, application: &dyn Application) -> anyhow::Result<Configuration> {
         if self.config != Path::new(DEFAULT_FILE) || self.config.exists() {
-            return Ok(Configuration::load_for(application.schema(), &self.config)?);
+            return Ok(Configuration::load_for(application.dialect(), &self.config)?);
         }
         let data = new_data_directory(Path::new("."))?;
         let configuration = application.write_development(&self.config, data)?;
@@ -361,6 +360,7 @@ pub struct Welcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_config::ExchangeConfiguration as _;
     use launcher::LocalPlan;
     use std::os::unix::process::ExitStatusExt as _;
     use std::path::Path;

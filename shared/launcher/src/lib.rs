@@ -25,7 +25,6 @@ pub mod metrics;
 mod node_log;
 mod node_process;
 mod plan;
-mod ports;
 mod run_directory;
 mod running_process;
 mod shape;

@@ -12,9 +12,9 @@ use crate::configuration::Durability;
 use crate::{Configuration, ControlGroup, NodeEntry, health};
 use bus::gap::DEFAULT_MAX_REQUEST;
 use bus::{
-    Bundling, BusError, DatagramSocket, Faults, GapConfig, GroupTransport, MulticastPublication,
-    MulticastSubscription, Publication, PublicationConfig, PublisherConfig, SendOutcome, Session, Socket,
-    SocketOptions, StreamKind,
+    Bundling, BusError, DatagramForm, DatagramSocket, Faults, GapConfig, GroupTransport,
+    MulticastPublication, MulticastSubscription, Publication, PublicationConfig, PublisherConfig,
+    SendOutcome, Session, Socket, SocketOptions, StreamKind,
 };
 use cluster::{GatewayInstance, Role};
 use std::io;
@@ -192,6 +192,7 @@ impl Configuration {
                     usize::MAX
                 },
                 keeps_bursts: stream == StreamKind::Events,
+                form: DatagramForm::between_nodes(stream),
                 max_datagram: self.network.max_datagram,
                 heartbeat_ns: self.timing.heartbeat.0,
                 ..PublisherConfig::new(self.session_names().of(stream, Epoch(0)))

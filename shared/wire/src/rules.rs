@@ -95,10 +95,6 @@ behaviours! {
     has_attachments since Self::ATTACHMENTS_SINCE.0;
     /// Updating the engine's running digest takes only one hash computation per event.
     has_short_digest since 6;
-    /// Nodes may pad datagrams with zeros. Earlier releases cannot read padded datagrams.
-    pads_datagrams since 6;
-    /// Nodes that share a thread bundle short datagrams into one. Earlier releases cannot read bundles.
-    bundles_datagrams since 6;
     /// When an auction chooses its price, a market order counts towards the quantity at every candidate
     /// price, but does not add a candidate price of its own. The reference price is also a candidate.
     market_orders_name_no_price since 6;
@@ -243,7 +239,7 @@ behaviours! {
     repeats_unconfirmed_reports since 9;
     /// A large mass cancel makes its orders unable to trade at once, and reports them in slices.
     cancels_in_slices since 9;
-    /// Datagrams and journals leave out the zeros of messages. Earlier releases cannot read that form.
+    /// Journals leave out the zeros of messages.
     packs_messages since 9;
     /// A limit order can have a stop-loss, and a stop order can trail the price.
     has_stop_conditions since 9;
@@ -255,8 +251,6 @@ behaviours! {
     grants_value_dates since 10;
     /// A gateway puts several short requests into one frame. Earlier releases cannot read such a frame.
     shares_frames since 10;
-    /// The gateways' index of ids appends ascending ids, in files that earlier releases cannot read.
-    appends_ids since 10;
     /// A new order, or a replace that adds risk, is rejected if it has waited too long between its arrival at
     /// the gateway and its sequencing.
     rejects_old_orders since 10;
@@ -264,8 +258,6 @@ behaviours! {
     hands_over_leadership since 10;
     /// The supervisors reserve the next epoch for a standby, with a record that earlier releases cannot read.
     reserves_epochs since 10;
-    /// Loggers overwrite their promise in place, in a file that earlier releases cannot read.
-    overwrites_promises since 10;
     /// After a bust or correction, a trailing stop follows only its starting price and the trades that still stand.
     busts_move_stops_back since 10;
     /// A replace of an order with a stop-loss, or of a trailing stop, keeps the terms that it does not name, and is

@@ -6,6 +6,7 @@ use crate::{
     Files, FlowShape, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses, lobster,
 };
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
 use fix::Secret;
 use launcher::ApiKey;
 use node::{Configuration, Shutdown};
@@ -106,7 +107,7 @@ fn fix_clients(configuration: &Configuration) -> Vec<String> {
     let of_node = |node| ApiKey::of_node(node).into_values().chain(ApiKey::own_of_node(node));
     let keys = configuration.nodes.iter().flat_map(of_node);
     let of_keys: Vec<_> = keys.map(|key| key.comp_id).collect();
-    let all = configuration.sessions.iter().map(|session| session.comp_id.clone());
+    let all = configuration.venue().sessions.iter().map(|session| session.comp_id.clone());
     all.filter(|comp_id| !of_keys.contains(comp_id)).collect()
 }
 
@@ -132,7 +133,8 @@ impl FlowArgs {
     /// Reads the recording to its end, if there is one, so that an error in it is reported before anything is started.
     pub fn check(&self, configuration: &Configuration) -> anyhow::Result<()> {
         let Some(path) = &self.input else { return Ok(()) };
-        let decimals = configuration.instruments.first().map_or(0, |instrument| instrument.price_decimals);
+        let decimals =
+            configuration.venue().instruments.first().map_or(0, |instrument| instrument.price_decimals);
         let messages = lobster::check(path, decimals)?;
         tracing::debug!(messages, "the recording can be replayed");
         Ok(())
@@ -159,6 +161,7 @@ impl FlowArgs {
     pub fn plan(&self, configuration: &Configuration, clients: Vec<String>) -> Plan {
         let gateways = fix_addresses(configuration);
         let mut instruments: Vec<Instrument> = configuration
+            .venue()
             .instruments
             .iter()
             .map(|listed| Instrument {

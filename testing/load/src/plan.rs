@@ -1,6 +1,7 @@
 //! What a run is: which gateways, clients and instruments, how fast, and for how long.
 
 use crate::connection::GatewayTls;
+use exchange_config::ExchangeConfiguration as _;
 use fix::Secret;
 use launcher::{Instrument, LocalPlan};
 use node::{Configuration, ThreadConfig};
@@ -194,8 +195,8 @@ impl Plan {
     #[must_use]
     pub fn with_accounts(mut self, configuration: &Configuration) -> Self {
         let account = |client: &String| {
-            let session = configuration.sessions.iter().find(|session| session.comp_id == *client);
-            session.and_then(|session| configuration.account_of(session)).unwrap_or_default()
+            let session = configuration.venue().sessions.iter().find(|session| session.comp_id == *client);
+            session.and_then(|session| configuration.venue().account_of(session)).unwrap_or_default()
         };
         self.accounts = self.clients.iter().map(account).collect();
         self
@@ -272,7 +273,7 @@ pub fn fix_addresses(configuration: &Configuration) -> Vec<SocketAddr> {
 #[must_use]
 pub fn plan_for_cluster(configuration: &Configuration) -> Plan {
     let gateways = fix_addresses(configuration);
-    let clients = configuration.sessions.iter().map(|session| session.comp_id.clone()).collect();
+    let clients = configuration.venue().sessions.iter().map(|session| session.comp_id.clone()).collect();
     Plan {
         exchange: configuration.fix.comp_id.clone(),
         ..Plan::new(gateways, clients, LocalPlan::default().instruments).with_accounts(configuration)

@@ -1,70 +1,87 @@
-//! The simulator: runs the node cores of the binaries on a simulated network, with simulated disks and
-//! clocks, injected faults and trading clients. One seed decides everything.
-//!
-//! ```text
-//!   plan                    what a seed decides: cluster, network, disks, load, faults
-//!   run                     one run: trade under faults, repair everything, wait for convergence, check
-//!   simulation              hosts and their processes, driven by one event queue
-//!     faults, injection     the planned faults, and what each does
-//!     zones                 faults between three hosts, and what must hold while they last
-//!     recovery              two of three hosts are lost, an operator recovers, and one of them returns
-//!     followers             readers of the loggers' journals, which must know when they are current
-//!     process, host_network the node cores, and their ports on a simulated host
-//!     net, disk, clock      datagrams; logs, synced or not; clocks that drift and jump
-//!     raft                  the supervisors' replicated log
-//!     engine_io, catch_up   fetches and snapshots, which nodes leave to other threads
-//!     workload, connections an application with its clients, and their connections
-//!     operator              accepts losses, quarantines commands, gives instructions
-//!   trading                 the exchange as a workload: clients that trade, and the checks of their reports
-//!   history, checks         what is checked, after every cycle and at the end
-//!   trace                   log messages and actions, counted and printed
-//! ```
-//!
-//! # Invariants
-//!
-//! - The same seed makes the same run. Nothing here reads a clock, a random device, an address, or a map in
-//!   the order of its hashes.
-//! - A new kind of random choice gets a generator of its own, so that it does not shift the choices of known
-//!   seeds.
-//! - Safety is checked after every cycle. Liveness is checked once all faults are repaired, and in [`zones`] while they last.
+//! The exchange as a workload of the [`simulator`]: clients that trade, and the checks of their reports.
 
 #![forbid(unsafe_code)]
 
-pub mod catch_up;
-mod checks;
-pub mod clock;
-mod commit_thread;
-mod connections;
-pub mod disk;
-pub mod engine_io;
-pub mod faults;
-mod followers;
-pub mod history;
-pub mod host_network;
-mod injection;
-pub mod net;
-mod operator;
-pub mod plan;
-pub mod process;
-pub mod raft;
-pub mod random;
-pub mod recovery;
-mod rot;
-pub mod run;
-pub mod simulation;
-pub mod snapshots;
-pub mod trace;
-#[cfg(feature = "exchange")]
-pub mod trading;
-pub mod workload;
-pub mod zones;
+pub mod clients;
+mod contracts;
+mod ledger;
+pub mod plans;
+mod reports;
 
-pub use history::Violation;
-pub use run::{Outcome, run_workload};
-#[cfg(feature = "exchange")]
-pub use trading::{Simulation, clients, run, run_plan};
+pub use ledger::LedgerRequests;
+pub use reports::ClientReport;
 
-#[expect(clippy::print_stdout, reason = "the trace is printed on request")]
-fn print(text: std::fmt::Arguments<'_>) {
-    println!("{text}");
+use clients::Clients;
+use cluster::{AdminCommand, OperatorRequest};
+use simulator::history::Verdict;
+use simulator::plan::Plan;
+use simulator::run::{Outcome, run_workload};
+use wire::operators::OperatorAction;
+use wire::{Nanos, ReasonText};
+
+/// A simulated exchange.
+pub type Simulation = simulator::simulation::Simulation<Clients>;
+type HistoryChecker = simulator::history::HistoryChecker<Clients>;
+
+/// Runs a seed. `traced` prints everything that happens.
+#[must_use]
+pub fn run(seed: u64, traced: bool) -> Outcome {
+    run_plan(plans::of(seed), traced)
+}
+
+/// [`run_workload`] with the exchange.
+#[must_use]
+pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
+    run_workload(plan, traced, Clients::new)
+}
+
+/// Starts and advances a simulated exchange.
+pub trait ExchangeRun {
+    /// A cluster in which nothing has started yet.
+    #[must_use]
+    fn new(plan: Plan) -> Self;
+
+    /// [`Simulation::advance_to`], which tests need not compile again.
+    fn run_until(&mut self, end: Nanos) -> Verdict;
+
+    /// Creates the API key of the binary client's participant, and trusts its session. Runs the first part of the faults meanwhile.
+    fn create_api_key(&mut self) -> Verdict;
+}
+
+impl ExchangeRun for Simulation {
+    fn new(plan: Plan) -> Self {
+        Self::with(plan, Clients::new)
+    }
+
+    #[inline(never)]
+    fn run_until(&mut self, end: Nanos) -> Verdict {
+        self.advance_to(end)
+    }
+
+    fn create_api_key(&mut self) -> Verdict {
+        use crate::clients::binary::{NUMBER, TOKEN};
+        use wire::extra::{CreateKey, TrustSession};
+        use wire::keys::{Scopes, TokenHash};
+        const ATTEMPTS: u64 = 16;
+        let act = OperatorAction {
+            by: simulator::operator::operator(),
+            why: ReasonText::new(b"API key").expect("short"),
+        };
+        let (participant, token) = (wire::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
+        let key =
+            CreateKey { participant, scopes: Scopes::ALL, reserved: [0; 3], expires: Nanos(0), token, act };
+        let trust = TrustSession {
+            session: wire::SessionId(NUMBER),
+            reserved: [0; 4],
+            token: TokenHash::of_token(TOKEN),
+            act,
+        };
+        for attempt in 1..=ATTEMPTS {
+            self.run_until(Nanos(self.plan.fault_period.0 / 2 / ATTEMPTS * attempt))?;
+            let at = attempt as usize % self.host_count();
+            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of_extra(&key)));
+            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of_extra(&trust)));
+        }
+        Ok(())
+    }
 }

@@ -4,12 +4,12 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is a command line's answer")]
 
 use clap::{Parser, Subcommand};
-use sim::plan::Plan;
-use sim::trace::{
+use sim::{plans, run_plan};
+use simulator::Outcome;
+use simulator::trace::{
     Counts, INTERESTING, OF_CONTRACTS, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_OVERLOADS,
     OF_RECOVERIES,
 };
-use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -84,17 +84,17 @@ enum Command {
 
 fn run(seed: u64, arguments: &Arguments) -> Outcome {
     let plan = match (arguments.host_faults, arguments.processes) {
-        (true, _) => Plan::with_host_faults(seed),
-        (_, true) => Plan::with_shared_processes(seed),
-        _ if arguments.binary => Plan::with_binary_client(seed),
-        _ if arguments.network_faults => Plan::with_network_faults(seed),
-        _ if arguments.floods => Plan::with_floods(seed),
-        _ if arguments.makers => Plan::with_makers(seed),
-        _ if arguments.recovery => Plan::with_recovery(seed),
-        _ if arguments.removals => Plan::with_removals(seed),
-        _ if arguments.overload => Plan::with_greedy_member(seed),
-        _ if arguments.contracts => Plan::with_contracts(seed),
-        _ => Plan::of(seed),
+        (true, _) => plans::with_host_faults(seed),
+        (_, true) => plans::with_shared_processes(seed),
+        _ if arguments.binary => plans::with_binary_client(seed),
+        _ if arguments.network_faults => plans::with_network_faults(seed),
+        _ if arguments.floods => plans::with_floods(seed),
+        _ if arguments.makers => plans::with_makers(seed),
+        _ if arguments.recovery => plans::with_recovery(seed),
+        _ if arguments.removals => plans::with_removals(seed),
+        _ if arguments.overload => plans::with_greedy_member(seed),
+        _ if arguments.contracts => plans::with_contracts(seed),
+        _ => plans::of(seed),
     };
     run_plan(plan, arguments.trace)
 }
@@ -128,10 +128,10 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
         plant(Some(fault));
         let caught = (0..seeds).find_map(|seed| {
             let plan = match fault {
-                _ if Fault::OF_HOSTS.contains(&fault) => Plan::with_host_faults(seed),
-                _ if Fault::OF_NETWORKS.contains(&fault) => Plan::with_network_faults(seed),
-                Fault::SkipFence => Plan::with_recovery(seed),
-                _ => Plan::of(seed),
+                _ if Fault::OF_HOSTS.contains(&fault) => plans::with_host_faults(seed),
+                _ if Fault::OF_NETWORKS.contains(&fault) => plans::with_network_faults(seed),
+                Fault::SkipFence => plans::with_recovery(seed),
+                _ => plans::of(seed),
             };
             run_plan(plan, false).violation.map(|violation| (seed, violation))
         });

@@ -5,7 +5,7 @@ use crate::session::CommandId;
 use anyhow::Context;
 use archive::SnapshotMetadata;
 use cluster::StreamState;
-use node::configuration::Definitions;
+use exchange_config::Definitions;
 use wire::{Attachments, Event, EventData, ExtraEvent, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
@@ -107,7 +107,7 @@ pub(crate) fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> 
 mod tests {
     use super::*;
     use ::exchange::{EventSink, Exchange, Limits, Replica};
-    use engine_state::snapshot_file;
+    use engine_state::snapshots;
     use proptest::prelude::*;
     use std::io::Cursor;
     use wire::command::{
@@ -171,8 +171,13 @@ mod tests {
 
         /// The restored state of a snapshot at the present position.
         fn restored(&self) -> RestoredState {
-            let (head, to) =
-                snapshot_file::write_to(&self.replica, 7, Cursor::new(Vec::new())).expect("memory");
+            let (head, to) = snapshots::write_to(
+                self.replica.machine(),
+                &self.replica.checkpoint(),
+                7,
+                Cursor::new(Vec::new()),
+            )
+            .expect("memory");
             let front = &to.get_ref()[..head.metadata_len() as usize];
             let snapshot = SnapshotMetadata::read(front).expect("just written");
             check_snapshot(&snapshot).expect("a gateway can begin with it");
@@ -266,8 +271,13 @@ mod tests {
     fn incomplete_definitions_are_refused() {
         let mut exchange = TestExchange::new();
         define(&mut exchange, (0, 1, 1, 1));
-        let (head, to) =
-            snapshot_file::write_to(&exchange.replica, 7, Cursor::new(Vec::new())).expect("memory");
+        let (head, to) = snapshots::write_to(
+            exchange.replica.machine(),
+            &exchange.replica.checkpoint(),
+            7,
+            Cursor::new(Vec::new()),
+        )
+        .expect("memory");
         let good =
             SnapshotMetadata::read(&to.get_ref()[..head.metadata_len() as usize]).expect("just written");
         let of = |definitions: &[u8]| {

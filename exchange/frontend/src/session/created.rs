@@ -24,8 +24,7 @@ impl ClientSessions {
             resends_in_pieces: true,
             ..Config::acceptor(&config.comp_id, &client.comp_id)
         };
-        let self_trade =
-            participant.and_then(|owner| config.cluster.as_ref()?.extensions.self_trade.get(&owner).copied());
+        let self_trade = participant.and_then(|owner| config.venue.as_ref()?.self_trade.get(&owner).copied());
         self.clients.add(ClientSession {
             core: SessionCore::new(client, self_trade.unwrap_or(SelfTrade::Allow)),
             fix: FixSession::new(fix, MemoryOutbox::new(config.resend_bytes, config.resend_messages)),
@@ -39,8 +38,8 @@ impl ClientSessions {
     /// Adds a session that an operator has created. If it already exists, updates its password and logs its
     /// client out.
     pub(super) fn handle_created(&mut self, now: Nanos, session: SessionId) {
-        let Some((&(comp_id, login), cluster)) =
-            self.exchange.accounts.created.get(&session).zip(self.config.cluster.as_ref())
+        let Some((&(comp_id, login), venue)) =
+            self.exchange.accounts.created.get(&session).zip(self.config.venue.as_ref())
         else {
             return;
         };
@@ -62,7 +61,7 @@ impl ClientSessions {
                 }
             }
             None => {
-                let (limits, schedule) = cluster.extensions.created_sessions.clone();
+                let (limits, schedule) = venue.created_sessions.clone();
                 let version =
                     if login.version == FixVersion::Fix42 { Version::Fix42 } else { Version::Fix44 };
                 let cancel_on_disconnect = CancelOnDisconnect::NEVER;

@@ -295,11 +295,11 @@ impl ClientSessions {
     /// Whether the session's configuration contradicts the replicated log, so that its client would trade for
     /// the wrong participant. Warns once about each contradiction.
     pub(super) fn contradicts_log(&mut self, index: usize) -> bool {
-        let Some(cluster) = &self.config.cluster else { return false };
-        let found = cluster
+        let Some(venue) = &self.config.venue else { return false };
+        let found = venue
             .sessions
             .get(index)
-            .and_then(|session| cluster.contradiction(session, &self.exchange.definitions));
+            .and_then(|session| venue.contradiction(session, &self.exchange.definitions));
         let found = found.map(|found| found.to_string());
         let client = &mut self.clients[index];
         if found != client.core.config_mismatch {

@@ -54,13 +54,12 @@ use calendar::SessionSchedule;
 use customers::CustomerQuotas;
 use directory::Directory;
 use events::ExchangeView;
+use exchange_config::{SessionLimits, Venue};
 use frontend::ConnectionRejection;
 use frontend::ShedOrders;
 use frontend::{Admission, CommandSender};
 pub(crate) use frontend::{ClientEvent, CommandId, ConnectionId, Out, SessionOutput};
 use logons::Logons;
-use node::Configuration;
-use node::configuration::SessionLimits;
 use quotas::Quotas;
 pub(crate) use recent_events::RECENT_EVENT_BYTES;
 use std::sync::Arc;
@@ -97,7 +96,7 @@ pub struct SessionsConfig {
     pub clients: Vec<ClientConfig>,
     /// The cluster's configuration, with the sessions in the same order as `clients`. A session cannot log on
     /// if its configuration contradicts the log.
-    pub cluster: Option<Arc<Configuration>>,
+    pub venue: Option<Arc<Venue>>,
     /// The smallest and the largest HeartBtInt (108), in seconds.
     pub heartbeat_limits_secs: (u64, u64),
     /// Limits for connections that have not logged on.
@@ -156,7 +155,7 @@ impl ClientSessions {
             own_reports: 0,
         };
         for (index, client) in config.clients.iter().enumerate() {
-            let session = config.cluster.as_ref().and_then(|cluster| cluster.sessions.get(index));
+            let session = config.venue.as_ref().and_then(|venue| venue.sessions.get(index));
             sessions.add_session(client, session.map(|session| session.participant));
         }
         sessions

@@ -4,8 +4,8 @@
 //! the hard limit, the client is logged out. The caller supplies the time.
 
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Rejection, Request};
+use exchange_config::SessionLimits;
 use node::TokenBucket;
-use node::configuration::SessionLimits;
 use std::collections::VecDeque;
 use std::fmt;
 use wire::Nanos;

@@ -3,7 +3,7 @@
 use super::{Peer, executions, logon, logout_text, order, reject, start_with};
 use crate::exchange::{BACKPRESSURE, act};
 use crate::harness::{Harness, HarnessConfig};
-use node::configuration::SessionLimits;
+use exchange_config::SessionLimits;
 use sbe::GatewayMessage::{self, LedgerResults};
 use sbe::ledger::{LedgerBatch, Operation};
 use sbe::orders::{ExecutionKind, NewOrder};

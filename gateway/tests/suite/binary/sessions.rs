@@ -3,7 +3,7 @@
 use super::{Peer, executions, logon, logout_text, order, reject, start, start_with};
 use crate::cancel_on_disconnect::Ending;
 use crate::harness::{Harness, HarnessConfig, UNLIMITED};
-use node::configuration::SessionLimits;
+use exchange_config::SessionLimits;
 use sbe::GatewayMessage::{self, ExecutionReport, LogonAccepted, Synchronized};
 use sbe::orders::ExecutionKind;
 use sbe::session::{Heartbeat, Logon, Logout, RejectCode};

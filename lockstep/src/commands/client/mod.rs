@@ -8,6 +8,7 @@ pub(crate) use transfer::TransferArgs;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use client::{Client, Config, Connector, Error, Gateways};
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use secrets::{GatewayRoute, GatewayTrust};
 use serde_json::Value;

@@ -6,6 +6,7 @@ mod passwords;
 use anyhow::{Context, ensure};
 use cluster_console::init::secure::{Secrets, SecureArgs, share_with_directory_group};
 use cluster_console::init::{DATA_DIRECTORY, Layout, LayoutArgs, count, create, ports, print_next_steps};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{ApiKey, Shape, Transport, stdout};
 use node::Configuration;
 use ports::PortChooser;
@@ -180,7 +181,7 @@ mod tests {
             let wallet =
                 parse_cluster(NewCluster { shape, is_wallet: true, ..NewCluster::DEVELOPMENT }).unwrap();
             assert!(
-                wallet.instruments.is_empty() && wallet.node("web-1").unwrap().api.is_some(),
+                wallet.venue().instruments.is_empty() && wallet.node("web-1").unwrap().api.is_some(),
                 "{shape:?}"
             );
             assert_eq!(wallet.process_warnings(), [""; 0], "{shape:?}");
@@ -277,7 +278,7 @@ mod tests {
                 "{pair:?}"
             );
             assert_eq!(three.process_warnings(), [""; 0], "{pair:?}");
-            assert_eq!(three.instruments, five.instruments);
+            assert_eq!(three.venue().instruments, five.venue().instruments);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use anyhow::Context;
 use cluster_console::init::secure::{Secrets, write_for_nodes, write_private};
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use std::io::Write;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -25,7 +26,7 @@ pub(super) fn write(
     let keys_file = configuration.nodes.iter().find_map(|node| node.keys.as_deref());
     // A cluster without a web node has no keys.
     let mut keys = keys_file.map(secrets::read).transpose()?.unwrap_or_default();
-    let comp_ids = configuration.sessions.iter().map(|session| &session.comp_id);
+    let comp_ids = configuration.venue().sessions.iter().map(|session| &session.comp_id);
     begun.write_credentials(comp_ids, |comp_id, password| {
         let line = format!("comp_id = \"{comp_id}\"\n");
         if !keys.contains(&line) {

@@ -3,6 +3,7 @@
 use super::listed::Listed;
 use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
 use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use std::io::Write;
 use wire::contracts::{ContractEvent, ContractState};
@@ -90,7 +91,7 @@ impl ExchangeClient for InstructionClient {
             if let Ok(EventData::InstrumentDefined(body)) = event.data()
                 && { body.terms.instrument }.is_contract()
             {
-                self.monitor.configuration.instruments.push(body.terms);
+                self.monitor.configuration.venue_mut().instruments.push(body.terms);
             }
         }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)?;
@@ -124,7 +125,7 @@ pub(super) fn with_operator(command: AdminCommand, identity: &Identity) -> anyho
 
 /// `lockstep approve`.
 pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
-    args.run(&exchange_schema::ExchangeSchema, describe_proposal, |client, order, signed| {
+    args.run(exchange_config::DIALECT, describe_proposal, |client, order, signed| {
         let mut out = launcher::stdout();
         if is_about_contract(order.kind) {
             client.add_listed();

@@ -13,8 +13,9 @@ use super::{ClusterArgs, Identity, InstructionClient, checks, describe, parts, s
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
+use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
 use exchange_control::commands;
-use node::{Configuration, FoundingCommand};
+use node::Configuration;
 use std::io::Write;
 use wire::auction::PriceControls;
 use wire::command::{CancelFor, EndDay, ResetSession, RulesVersion, SetBands, SetLead};
@@ -183,7 +184,7 @@ impl<T: clap::Args> WithIdentity<T> {
         commands: impl Fn(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
     ) -> anyhow::Result<()> {
         let Self { what, identity, target } = self;
-        let mut client = InstructionClient::open(&exchange_schema::ExchangeSchema, target)?;
+        let mut client = InstructionClient::open(exchange_config::DIALECT, target)?;
         let commands = commands(what, &mut client, identity).or_else(|error| {
             // An instrument or currency that the configuration file lacks may have been defined while the
             // exchange was running. Fetching the definitions from the log is slow, so do it only after the
@@ -240,8 +241,11 @@ pub(super) fn instrument<'a>(
     configuration: &'a Configuration,
     symbol: &str,
 ) -> anyhow::Result<&'a InstrumentTerms> {
-    let found =
-        configuration.instruments.iter().find(|terms| { terms.symbol }.as_bytes() == symbol.as_bytes());
+    let found = configuration
+        .venue()
+        .instruments
+        .iter()
+        .find(|terms| { terms.symbol }.as_bytes() == symbol.as_bytes());
     found.with_context(|| format!("{} lists no instrument \"{symbol}\"", configuration.path.display()))
 }
 
@@ -360,7 +364,7 @@ impl ToCommands for CorrectArgs {
 }
 
 pub(super) fn session(configuration: &Configuration, comp_id: &str) -> anyhow::Result<SessionId> {
-    let found = configuration.sessions.iter().find(|entry| entry.comp_id == *comp_id);
+    let found = configuration.venue().sessions.iter().find(|entry| entry.comp_id == *comp_id);
     let shown = configuration.path.display();
     Ok(found.with_context(|| format!("{shown} lists no session \"{comp_id}\""))?.id)
 }
@@ -493,7 +497,7 @@ impl ToCommands for BandsArgs {
         // Send 0 to keep the current reference price, which trades have moved away from the configured one.
         let bands = Bands { reference: Price(0), ..bands };
         let bands = SetBands { instrument, reserved: [0; 4], bands, act };
-        let configured = configuration.extensions.price_controls.get(&instrument).copied();
+        let configured = configuration.venue().price_controls.get(&instrument).copied();
         let controls = if self.no_corridors { Some(PriceControls::default()) } else { configured };
         let controls = controls.as_ref().map(AttachmentBuffer::of).unwrap_or_default();
         Ok(vec![
@@ -557,7 +561,12 @@ impl ToCommands for DefineArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let session = self.session.as_ref().map(|comp_id| {
-            configuration.sessions.iter().find(|entry| entry.comp_id == *comp_id).map(|entry| entry.id)
+            configuration
+                .venue()
+                .sessions
+                .iter()
+                .find(|entry| entry.comp_id == *comp_id)
+                .map(|entry| entry.id)
         });
         let wanted = |founding: &FoundingCommand| match founding {
             FoundingCommand::Instrument(body) => self
@@ -589,11 +598,13 @@ pub(super) fn configured_commands(
     what: &str,
     wanted: impl Fn(&FoundingCommand) -> bool,
 ) -> anyhow::Result<Vec<AdminCommand>> {
-    let founding = configuration.founding_by(act);
+    let founding = configuration.venue().founding_by(act);
     let commands: Vec<_> = founding
         .iter()
         .filter(|founding| wanted(founding))
-        .map(|founding| administration_of(founding).with(configuration.founding_attachments(founding).get()))
+        .map(|founding| {
+            administration_of(founding).with(configuration.venue().founding_attachments(founding).get())
+        })
         .collect();
     if commands.is_empty() {
         bail!("{} lists no {what}: write it there first, for all nodes", configuration.path.display());

@@ -6,6 +6,7 @@ use super::{Identity, InstructionClient};
 use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
 use cluster_console::Time;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
 use fix::amount::format as decimal;
 use launcher::stdout;
@@ -89,12 +90,14 @@ impl ListArgs {
         let (configuration, symbol) = (client.configuration(), self.symbol);
         ensure!(
             !configuration
+                .venue()
                 .instruments
                 .iter()
                 .any(|terms| { terms.symbol } == symbol && !{ terms.instrument }.is_contract()),
             "SYMBOL: the instrument {symbol} has it: choose another"
         );
-        let currency = configuration.currencies.iter().find(|entry| entry.code.to_string() == self.currency);
+        let currency =
+            configuration.venue().currencies.iter().find(|entry| entry.code.to_string() == self.currency);
         let currency = currency
             .with_context(|| format!("--currency: the exchange has no currency {:?}", self.currency))?;
         let price_decimals = decimals_of("--tick", &self.tick)?.max(decimals_of("--cap", &self.cap)?);
@@ -247,7 +250,6 @@ fn time_or_duration(text: &str) -> Result<Nanos, String> {
 
 /// The number of decimals that a number is written with.
 fn decimals_of(flag: &str, number: &str) -> anyhow::Result<u8> {
-    let decimals = number.trim().split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    let decimals = u8::try_from(decimals).ok().filter(|decimals| *decimals <= MAX_DECIMALS);
+    let decimals = Some(fix::decimal::decimals_of(number)).filter(|decimals| *decimals <= MAX_DECIMALS);
     decimals.with_context(|| format!("{flag} must have at most {MAX_DECIMALS} decimals"))
 }

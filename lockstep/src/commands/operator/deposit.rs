@@ -5,6 +5,7 @@ use super::commands::instrument;
 use super::{Identity, InstructionClient};
 use anyhow::{Context, ensure};
 use cluster::AdminCommand;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
 use std::io::Write;
 use wire::market::HouseFees;
@@ -51,7 +52,7 @@ impl TransferArgs {
         let (configuration, act) = (client.configuration(), identity.act());
         let code = self.of.as_bytes();
         let (account, mut attached) = self.account.in_command();
-        let currency = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code);
+        let currency = configuration.venue().currencies.iter().find(|entry| entry.code.as_bytes() == code);
         let command = if let Some(currency) = currency {
             commands::move_money(account, direction, &self.amount, currency.id, currency.decimals, act)?
         } else {

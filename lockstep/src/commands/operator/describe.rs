@@ -3,6 +3,7 @@
 
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::actions::{Names, describe_command, describe_debts, describe_event};
 use node::Configuration;
 use std::io::Write;
@@ -24,15 +25,20 @@ struct Configured<'a>(&'a Configuration);
 
 impl Names for Configured<'_> {
     fn currency(&self, id: CurrencyId) -> Option<(CurrencyCode, u8)> {
-        self.0.currencies.iter().find(|entry| entry.id == id).map(|entry| (entry.code, entry.decimals))
+        self.0
+            .venue()
+            .currencies
+            .iter()
+            .find(|entry| entry.id == id)
+            .map(|entry| (entry.code, entry.decimals))
     }
 
     fn instrument(&self, id: InstrumentId) -> Option<InstrumentTerms> {
-        self.0.instruments.iter().find(|terms| { terms.instrument } == id).copied()
+        self.0.venue().instruments.iter().find(|terms| { terms.instrument } == id).copied()
     }
 
     fn participant(&self, id: ParticipantId) -> Option<String> {
-        self.0.participants.iter().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
+        self.0.venue().participants.iter().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
     }
 
     fn account(&self, _: AccountId) -> Option<String> {
@@ -40,7 +46,7 @@ impl Names for Configured<'_> {
     }
 
     fn session(&self, id: SessionId) -> Option<String> {
-        self.0.sessions.iter().find(|entry| entry.id == id).map(|entry| entry.comp_id.clone())
+        self.0.venue().sessions.iter().find(|entry| entry.id == id).map(|entry| entry.comp_id.clone())
     }
 
     fn traded_instrument(&self, _: TradeId) -> Option<InstrumentId> {
@@ -50,7 +56,7 @@ impl Names for Configured<'_> {
 
 /// An amount such as "12.50 USD".
 fn money(amount: Money, currency: CurrencyId, configuration: &Configuration) -> String {
-    match configuration.currencies.iter().find(|entry| entry.id == currency) {
+    match configuration.venue().currencies.iter().find(|entry| entry.id == currency) {
         Some(entry) => format!("{} {}", fix::amount::format(amount.0, entry.decimals), entry.code),
         None => format!("{amount} units of currency {currency}"),
     }

@@ -1,10 +1,10 @@
 //! What operators have listed at run time, which is in the log but not in the configuration file.
 
 use anyhow::Context;
+use exchange_config::{Definitions, ExchangeConfiguration as _};
 use fix::amount::format as decimal;
 use lockstep::statement::escape;
 use node::Configuration;
-use node::configuration::Definitions;
 use std::collections::BTreeMap;
 use wire::contracts::{self, Contract};
 use wire::market::MarketTerms;
@@ -31,10 +31,13 @@ impl Listed {
     /// Reads the definitions from a logger, and adds the currencies, instruments and contracts that `configuration` lacks.
     pub(super) fn add_to(configuration: &mut Configuration) -> anyhow::Result<Self> {
         let (listed, _) = crate::commands::configuration::read_log(configuration, Self::apply)?;
-        configuration.add_listed(&listed.definitions);
+        configuration.venue_mut().add_listed(&listed.definitions);
         // Symbols are looked up from the front, so an instrument that has taken a removed contract's symbol wins.
-        configuration.instruments.extend(listed.contracts.values().map(|contract| contract.terms));
-        configuration.extensions.markets.extend(&listed.markets);
+        configuration
+            .venue_mut()
+            .instruments
+            .extend(listed.contracts.values().map(|contract| contract.terms));
+        configuration.venue_mut().markets.extend(&listed.markets);
         Ok(listed)
     }
 

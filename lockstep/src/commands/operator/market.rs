@@ -2,6 +2,7 @@
 
 use super::commands::{ToCommands, instrument};
 use cluster::AdminCommand;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
 use node::Configuration;
 use wire::market::{Delisted, MAX_FEE_TIERS};
@@ -33,11 +34,12 @@ impl ToCommands for MarketArgs {
         if self.delist {
             attached.add(&Delisted(1));
         } else if let Some(text) = &self.minimum_value {
-            let currency = configuration.currencies.iter().find(|entry| entry.id == { terms.currency });
+            let currency =
+                configuration.venue().currencies.iter().find(|entry| entry.id == { terms.currency });
             let decimals = currency.map_or(terms.value_decimals(), |entry| entry.decimals);
             attached.add(&commands::minimum_value("--minimum-value", text, decimals)?);
         } else {
-            configuration.market_terms(terms).write(&mut attached);
+            configuration.venue().market_terms(terms).write(&mut attached);
             attached.replace(&Delisted(0));
         }
         Ok(vec![commands::set_market(terms.instrument, &attached, act)])

@@ -4,6 +4,7 @@
 use super::{InstructionClient, describe};
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
+use exchange_config::ExchangeConfiguration as _;
 use std::io::Write;
 use wire::terms::Permission;
 use wire::{AnyCommand, Command};
@@ -42,7 +43,8 @@ pub(super) fn prepare(
             continue;
         };
         if let Some(instrument) = log.missing_instrument(&command) {
-            let terms = configuration.instruments.iter().find(|terms| { terms.instrument } == instrument);
+            let terms =
+                configuration.venue().instruments.iter().find(|terms| { terms.instrument } == instrument);
             let symbol = terms.map_or_else(|| instrument.to_string(), |terms| { terms.symbol }.to_string());
             bail!(
                 "the entry names the instrument {symbol}, which is not listed yet: run `lockstep define --instrument {symbol}` first; nothing was changed"

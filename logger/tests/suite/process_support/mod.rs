@@ -5,6 +5,7 @@
 use crate::support::{self, History};
 use bus::{DatagramSocket, Publication, StreamKind, Transport};
 use cluster::{IssuedIncarnation, Message, NodeHeartbeat};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, NodeProcess};
 use node::{Clock, Configuration, ControlGroup, NodeEntry};
 use std::path::Path;
@@ -18,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Starts the logger of the configuration in this directory. Its log lines are in a file beside the configuration.
 pub(crate) fn start_logger(dir: &Path) -> NodeProcess {
-    let (binary, config) = (Path::new(env!("CARGO_BIN_EXE_logger")), dir.join("cluster.toml"));
+    let (binary, config) = (&testing::binaries::path_of("logger"), dir.join("cluster.toml"));
     NodeProcess::start(binary, &config, "logger-1", &dir.join("logger.log"), &[]).unwrap()
 }
 

@@ -4,10 +4,12 @@
 use super::sessions::{CreatedSession, SessionSender};
 use super::{Member, MemberLimits, PublicBooks, Updates};
 use anyhow::Context;
-use gateway::{
-    ConnectionId, ConnectionRejection, IdentifiedConnection, LogonDecision, PasswordThread, PasswordVerifier,
-    PendingLogonLimits, PendingLogons, REVOKED_TEXT, RejectedConnections, certified_comp_ids,
+use exchange_config::ExchangeConfiguration as _;
+use exchange_frontend::{
+    IdentifiedConnection, LogonDecision, PasswordThread, PasswordVerifier, PendingLogonLimits, PendingLogons,
+    REVOKED_TEXT,
 };
+use gateway::{ConnectionId, ConnectionRejection, RejectedConnections, certified_comp_ids};
 use node::{Clock, Configuration, Shutdown, Started};
 use secrets::TlsIdentity;
 use std::cell::{Cell, RefCell};
@@ -90,7 +92,7 @@ impl FixServer {
     /// Binds the publisher's FIX listeners, or returns `None` if none are configured.
     pub(crate) fn open(started: &Started) -> anyhow::Result<Option<(Self, UpdateSender, SessionSender)>> {
         let Started { description: configuration, node, clock, .. } = started;
-        let (settings, fix) = (configuration.publisher_settings(node), &configuration.fix);
+        let (settings, fix) = (node.publisher, &configuration.fix);
         let mut listeners = Vec::new();
         for (key, address, tls) in [
             ("market_fix", settings.market_fix, None),
@@ -112,7 +114,7 @@ impl FixServer {
         let wake = Arc::clone(&checked);
         let passwords = fix.credentials.as_ref().map(|file| {
             let sessions =
-                started.description.sessions.iter().map(|session| session.comp_id.clone()).collect();
+                started.description.venue().sessions.iter().map(|session| session.comp_id.clone()).collect();
             PasswordThread::open(file, Some(sessions), started, move || wake.notify_one())
         });
         let passwords = passwords.transpose()?;
@@ -218,7 +220,7 @@ impl Shared {
     /// Registers a FIX session that an operator created at run time. If the session is already registered,
     /// applies its new password and logs out its client.
     fn handle_created(&self, CreatedSession { comp_id, login, is_earlier }: CreatedSession) {
-        let is_configured = self.configuration.sessions.iter().any(|entry| entry.comp_id == comp_id);
+        let is_configured = self.configuration.venue().sessions.iter().any(|entry| entry.comp_id == comp_id);
         if is_configured || is_earlier && self.created.borrow().contains_key(&comp_id) {
             return;
         }
@@ -298,11 +300,11 @@ impl Shared {
             return Err(ConnectionRejection::NotLogon);
         }
         let comp_id = String::from_utf8(comp_id.clone()).map_err(|_| ConnectionRejection::UnknownCompId)?;
-        let configured = self.configuration.sessions.iter().find(|entry| entry.comp_id == comp_id);
+        let configured = self.configuration.venue().sessions.iter().find(|entry| entry.comp_id == comp_id);
         // Require authentication for operator-created sessions. This Logon may have been admitted without a
         // password just before the session was created.
         let created = self.created.borrow().get(&comp_id).copied().filter(|_| identified.is_authenticated);
-        let created = created.map(|version| (version, self.configuration.extensions.created_sessions.0));
+        let created = created.map(|version| (version, self.configuration.venue().created_sessions.0));
         let (version, limits) = configured
             .map(|entry| (entry.version, entry.limits))
             .or(created)

@@ -3,6 +3,7 @@
 
 use crate::expected::{ExpectedRows, Row, RowSummary, comparable, rows};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use follower::{EventPosition, Follower, FollowerNode as _, Received};
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::{LocalCluster, LocalPlan};
@@ -53,7 +54,7 @@ fn for_each_row(directory: &Path, each: &mut dyn FnMut(&Row)) {
 fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     let arguments =
         NodeArgs { config: configuration.path.clone(), node: reporter.name.clone(), with_parent: false };
-    let started = node::start(&arguments, Role::Reporter).unwrap();
+    let started = exchange_config::start(&arguments, Role::Reporter).unwrap();
     let mut node = ReporterNode::open(&started).unwrap();
     let loggers = configuration.loggers();
     let mut follower = Follower::new(loggers, EventPosition::default());
@@ -70,7 +71,7 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     for_each_row(&reports.join("positions"), &mut |row| {
         held.insert((row["account"].clone(), row["symbol"].clone()), row["position"].parse().unwrap());
     });
-    assert_eq!(held.len(), configuration.accounts.len() * configuration.instruments.len());
+    assert_eq!(held.len(), configuration.venue().accounts.len() * configuration.venue().instruments.len());
     let mut moved = |account: &str, row: &Row, sign: i64| {
         let quantity = row["quantity"].parse::<i64>().unwrap();
         *held.get_mut(&(row[account].clone(), row["symbol"].clone())).unwrap() -= sign * quantity;
@@ -85,7 +86,7 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     for_each_row(&reports.join("books"), &mut |_| orders += 1);
     for_each_row(&reports.join("balances"), &mut |_| balances += 1);
     assert!(
-        orders > 0 && balances == configuration.accounts.len(),
+        orders > 0 && balances == configuration.venue().accounts.len(),
         "{orders} open orders, {balances} balances"
     );
 }

@@ -4,6 +4,7 @@ use super::actions::{Action, Context, choice, invalid, quantity, requests, text,
 use crate::api::fields::Fields;
 use crate::api::{Problem, keys};
 use cluster::AdminCommand;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
 use serde_json::Value;
 use wire::command::{SetLimits, SetPermission};
@@ -347,6 +348,7 @@ impl Action for ChangeSession {
             .admin
             .app
             .configuration
+            .venue()
             .sessions
             .iter()
             .any(|entry| entry.comp_id.as_bytes() == comp_id.as_bytes());

@@ -5,6 +5,7 @@ use crate::api::Problem;
 use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
 use cluster::AdminCommand;
 use decimals::decimal::decimals_of;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{DefineCurrency, DefineInstrument, SetBands};
@@ -163,7 +164,7 @@ impl Action for AddAsset {
         if self.decimals > MAX_DECIMALS.0 {
             return Err(invalid("decimals", format!("decimals must not be above {}", MAX_DECIMALS.0)));
         }
-        let configured = context.admin.app.configuration.currencies.iter().map(|entry| entry.id);
+        let configured = context.admin.app.configuration.venue().currencies.iter().map(|entry| entry.id);
         let highest =
             context.state.ledger.currencies.keys().copied().chain(configured).max().unwrap_or_default();
         let (currency, code) = (CurrencyId(highest.0 + 1), text("code", &self.code, CurrencyCode::new)?);
@@ -248,8 +249,12 @@ impl Action for ListInstrument {
         {
             return Err(invalid("symbol", format!("{symbol} is listed already")));
         }
-        let listed =
-            context.state.orders.instruments().map(|found| &found.terms).chain(&configuration.instruments);
+        let listed = context
+            .state
+            .orders
+            .instruments()
+            .map(|found| &found.terms)
+            .chain(&configuration.venue().instruments);
         let highest = listed.map(|terms| terms.instrument).filter(|id| !id.is_contract()).max();
         let id = InstrumentId(highest.map_or(0, |id| id.0) + 1);
         let (price_decimals, qty_decimals) = decimals(
@@ -269,8 +274,11 @@ impl Action for ListInstrument {
         };
         (terms.bands.reference, terms.bands.collar) =
             (optional("referencePrice", &self.reference_price)?, optional("collar", &self.collar)?);
-        let scheduled =
-            configuration.calendar.as_ref().map(|calendar| calendar.phase(context.admin.app.clock.now()));
+        let scheduled = configuration
+            .venue()
+            .calendar
+            .as_ref()
+            .map(|calendar| calendar.phase(context.admin.app.clock.now()));
         terms.phase = self.phase.map(Into::into).or(scheduled).unwrap_or(terms::Phase::Continuous);
 
         let mut attached = AttachmentBuffer::of(&Lot(terms.lot));

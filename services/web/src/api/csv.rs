@@ -17,14 +17,11 @@ pub(crate) fn response<T: Serialize>(
     records: &[T],
     next: Option<String>,
 ) -> Response {
-    let mut text = columns.join(",") + "\r\n";
-    for record in records {
+    let row = |record: &T| {
         let record = serde_json::to_value(record).unwrap_or_default();
-        let cells: Vec<_> = columns.iter().map(|column| cell(&record[*column])).collect();
-        text += &cells.join(",");
-        text += "\r\n";
-    }
-    let mut response = text.into_response();
+        columns.iter().map(|column| cell(&record[*column])).collect()
+    };
+    let mut response = spreadsheet::table(columns, records.iter().map(row)).into_response();
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -41,8 +38,7 @@ pub(crate) fn response<T: Serialize>(
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => spreadsheet::cell(text),
-        Value::Object(_) => spreadsheet::cell(&value.to_string()),
+        Value::String(text) => text.clone(),
         other => other.to_string(),
     }
 }
@@ -53,6 +49,11 @@ mod tests {
 
     #[test]
     fn texts_stay_texts_and_numbers_stay_numbers() {
+        let cell = |value: &Value| {
+            let table = spreadsheet::table(&["a", "b"], [vec![cell(value), "1".to_owned()]]);
+            let table = String::from_utf8(table).unwrap();
+            table.strip_prefix("a,b\r\n").unwrap().strip_suffix(",1\r\n").unwrap().to_owned()
+        };
         let cells = [
             ("order-1", "order-1"),
             ("-12.50", "-12.50"),
@@ -61,6 +62,7 @@ mod tests {
             ("@SUM(A1)", "'@SUM(A1)"),
             ("+1", "'+1"),
             ("a,b", "\"a,b\""),
+            ("a;=1", "\"a;=1\""),
             ("-", "'-"),
         ];
         for (text, expected) in cells {

@@ -51,7 +51,7 @@ pub(super) async fn kill(
         .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
     // Require a loopback peer. `network.listen` can expose the page to other hosts, but must not expose this
     // endpoint.
-    if !app.settings().demo || !is_json || !peer.address.is_loopback() {
+    if !app.configuration.web.demo || !is_json || !peer.address.is_loopback() {
         return Err(Problem::not_found(Code::NotFound, "this is only available in a demo cluster"));
     }
     let mut fields = Fields::of_body(&body)?;

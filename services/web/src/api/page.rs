@@ -30,7 +30,7 @@ pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-sr
 /// The page, with attributes that enable the features of this node.
 pub(super) async fn index(State(app): State<Arc<App>>) -> Response {
     let mark = |name: &str, there: bool| if there { format!(" data-{name}") } else { String::new() };
-    let marks = mark("trading", app.router.is_some()) + &mark("demo", app.settings().demo);
+    let marks = mark("trading", app.router.is_some()) + &mark("demo", app.configuration.web.demo);
     let page = INDEX.replacen("<html", &format!("<html{marks}"), 1);
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),

@@ -27,6 +27,7 @@ use crate::pending::{OrderReport, RequestOutcome};
 use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
+use exchange_config::ExchangeConfiguration as _;
 use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -162,7 +163,7 @@ async fn place_order(
     let (request, requested, mut known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
-        let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
+        let self_trade = owner.and_then(|owner| app.configuration.venue().self_trade.get(&owner).copied());
         let (instrument, requested) = entry::read(&state, self_trade.unwrap_or(SelfTrade::Allow), fields)?;
         let (order, terms, owner) = (requested.order, requested.order.terms, owner.unwrap_or_default());
         let account = match &named_account {

@@ -2,6 +2,7 @@
 //! secrets or its URL.
 
 use anyhow::{anyhow, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use http_common::webhooks::{Signer, check_url};
 use node::Configuration;
 use serde::Deserialize;
@@ -72,7 +73,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         );
         let participant = ParticipantId(entry.participant);
         ensure!(
-            configuration.participants.iter().any(|known| known.id == participant),
+            configuration.venue().participants.iter().any(|known| known.id == participant),
             "webhook {name:?}: no [[participant]] has the id {participant}"
         );
         check_url(&entry.url, entry.loopback).map_err(|reason| anyhow!("webhook {name:?}: url {reason}"))?;

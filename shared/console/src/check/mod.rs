@@ -3,9 +3,8 @@
 mod network;
 
 use authentication::credentials::CredentialStore;
-use cluster::Schema;
 use node::configuration::BackupSchedule;
-use node::{Configuration, NodeEntry};
+use node::{Configuration, Dialect, NodeEntry};
 use std::io::Write;
 use std::net::UdpSocket;
 use std::path::PathBuf;
@@ -31,10 +30,10 @@ impl CheckArgs {
     /// application's own checks and prints the verdict. With `--network`, only the network is checked.
     pub fn run(
         &self,
-        schema: &'static dyn Schema,
+        dialect: Dialect,
         conclude: fn(&Configuration) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let configuration = Configuration::load_for(schema, &self.config)?;
+        let configuration = Configuration::load_for(dialect, &self.config)?;
         if self.network {
             return network::check(&configuration, Nanos(self.patience.saturating_mul(Nanos::SECOND.0)));
         }
@@ -64,7 +63,7 @@ fn print_warnings(configuration: &Configuration, out: &mut impl Write) -> std::i
     for warning in configuration.process_warnings().into_iter().chain(local_events).chain(unresolved) {
         writeln!(out, "warning: {warning}")?;
     }
-    if let Some(BackupSchedule { to, .. }) = &configuration.extensions.backup {
+    if let Some(BackupSchedule { to, .. }) = &configuration.backup {
         // A bucket's credentials are often only in the environment of the nodes.
         let lacks_backup = !backup::is_url(to) && !backup::holds_log(to).unwrap_or(false);
         if lacks_backup {

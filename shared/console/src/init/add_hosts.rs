@@ -6,9 +6,8 @@ use super::nodes::{nodes_of_host, write_process};
 use super::ports::PortChooser;
 use super::{certificates, clients_key, next_steps_in_container, parse_host, prometheus, start_command};
 use anyhow::{Context, ensure};
-use cluster::Schema;
 use launcher::{host_name, stdout};
-use node::Configuration;
+use node::{Configuration, Dialect};
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -29,8 +28,8 @@ pub struct AddHostsArgs {
 
 impl AddHostsArgs {
     /// Loads the configuration, and calls [`add_hosts`].
-    pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        add_hosts(&Configuration::load_for(schema, &self.config)?, &self.hosts, &self.authority)
+    pub fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
+        add_hosts(&Configuration::load_for(dialect, &self.config)?, &self.hosts, &self.authority)
     }
 }
 
@@ -69,7 +68,7 @@ pub fn add_hosts(before: &Configuration, hosts: &[String], authority: &Authority
         write_process(&mut addition, number, &nodes)?;
     }
     let text = std::fs::read_to_string(&before.path).with_context(|| format!("cannot read {file}"))?;
-    let after = Configuration::parse_for(before.schema(), &before.path, &(text + &addition))
+    let after = Configuration::parse_for(before.dialect(), &before.path, &(text + &addition))
         .context("the file was not changed, since this would be wrong")?;
     // The certificate comes first, so that a wrong key leaves the configuration unchanged.
     let certificate = has_only_tls.then(|| certificates::extend(&after, authority)).transpose()?;

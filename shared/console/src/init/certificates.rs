@@ -5,8 +5,8 @@
 
 use super::secure::{share_with_directory_group, write_private};
 use anyhow::{Context, ensure};
-use cluster::{Role, Schema};
-use node::Configuration;
+use cluster::Role;
+use node::{Configuration, Dialect};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -80,8 +80,8 @@ pub struct CertificatesArgs {
 impl CertificatesArgs {
     /// Writes a new key and certificate for the nodes, and an authority if there is none. `out` gets the sections
     /// that the configuration lacks, and nothing else.
-    pub fn run(&self, schema: &'static dyn Schema, out: &mut dyn Write) -> anyhow::Result<()> {
-        let configuration = Configuration::load_for(schema, &self.config)?;
+    pub fn run(&self, dialect: Dialect, out: &mut dyn Write) -> anyhow::Result<()> {
+        let configuration = Configuration::load_for(dialect, &self.config)?;
         let beside = |name: &str| self.config.with_file_name(name);
         let written = if beside(AUTHORITY).exists() {
             let names =
@@ -198,7 +198,7 @@ fn sign(
     for node in
         [Role::Gateway, Role::Publisher, Role::Web].into_iter().flat_map(|role| configuration.nodes_of(role))
     {
-        let (own, market) = (node.listeners, configuration.publisher_settings(node));
+        let (own, market) = (node.listeners, node.publisher);
         let listeners = [own.fix, own.fix_tls, own.api, own.http, market.market_fix, market.market_fix_tls];
         let listeners = listeners
             .into_iter()

@@ -12,7 +12,7 @@ pub fn remove_nodes(before: &Configuration, gone: &[&NodeEntry]) -> anyhow::Resu
     let (path, file) = (&before.path, before.path.display());
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {file}"))?;
     let text = without(&text, before, gone);
-    let after = Configuration::parse_for(before.schema(), path, &text)?;
+    let after = Configuration::parse_for(before.dialect(), path, &text)?;
     // Overwrite the file in place, so that it keeps its owner and its links.
     let write = || {
         let mut to = std::fs::File::options().write(true).open(path)?;

@@ -2,8 +2,8 @@
 
 use super::{ClusterArgs, InstructionClient, confirm, key, parts};
 use anyhow::{Context, ensure};
-use cluster::Schema;
 use cluster::{AdminCommand, Instruction, OperatorRequest, SignedInstruction};
+use node::Dialect;
 use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -48,7 +48,7 @@ impl ApproveArgs {
     /// application-specific commands.
     pub fn run(
         &self,
-        schema: &'static dyn Schema,
+        dialect: Dialect,
         describe: Describe,
         send: fn(&mut InstructionClient, &AdminCommand, &SignedInstruction) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
@@ -56,7 +56,7 @@ impl ApproveArgs {
         let bytes = fs::read(&self.file).with_context(|| format!("cannot read {shown}"))?;
         let invalid = || format!("{shown} was not written by `--hand-over`, or is damaged");
         let mut all = parts::decode(&bytes).with_context(invalid)?;
-        let mut client = InstructionClient::open(schema, &self.target)?;
+        let mut client = InstructionClient::open(dialect, &self.target)?;
         let mut out = launcher::stdout();
         for signed in &all {
             let Instruction { by, why, request, .. } = signed.instruction().with_context(invalid)?;

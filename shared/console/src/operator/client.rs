@@ -4,10 +4,9 @@
 use anyhow::{Context, bail, ensure};
 use archive::HistoryClient;
 use cluster::InstructionRefusal;
-use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
-use node::{Configuration, Shutdown};
+use node::{Configuration, Dialect, Shutdown};
 use std::cmp::Ordering;
 use std::io::Write;
 use std::time::Duration;
@@ -45,8 +44,8 @@ pub struct ExecutedCommand {
 
 impl InstructionClient {
     /// Connects to the cluster.
-    pub fn open(schema: &'static dyn Schema, target: &super::ClusterArgs) -> anyhow::Result<Self> {
-        let configuration = Configuration::load_for(schema, &target.config)?;
+    pub fn open(dialect: Dialect, target: &super::ClusterArgs) -> anyhow::Result<Self> {
+        let configuration = Configuration::load_for(dialect, &target.config)?;
         let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
         let monitor = ClusterMonitor::open(configuration, target.interface)?;
         let patience = Nanos(target.patience.saturating_mul(Nanos::SECOND.0));

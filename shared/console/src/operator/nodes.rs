@@ -1,9 +1,9 @@
 //! `lockstep promote`, `drain` and `return`, which control which nodes are active.
 
 use super::{ClusterArgs, Identity, InstructionClient};
-use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{EngineMode, NodeOperation, OperatorRequest, Role, SignedInstruction};
+use node::Dialect;
 use std::io::Write;
 use watch::monitor::ClusterMonitor;
 use wire::NodeId;
@@ -34,9 +34,9 @@ pub enum NodeCommand {
 
 impl NodeCommand {
     /// Asks for a confirmation, sends the instruction, and waits for its effect.
-    pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
+    pub fn run(&self, dialect: Dialect) -> anyhow::Result<()> {
         let (Self::Promote(args) | Self::Drain(args) | Self::Return(args)) = self;
-        let mut client = InstructionClient::open(schema, &args.target)?;
+        let mut client = InstructionClient::open(dialect, &args.target)?;
         let node = client.configuration().node(&args.node)?.id;
         let staffing = match self {
             Self::Promote(_) => NodeOperation::Promote(node),

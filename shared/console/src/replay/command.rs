@@ -4,7 +4,6 @@ use super::compare::{Checkpoint, Comparison, compare_builds};
 use super::{Executed, Span, execute, fresh};
 use anyhow::{Context, ensure};
 use app::{Machine, Replica};
-use cluster::Schema;
 use engine_state::execute::last_frame;
 use node::{Clock, Configuration};
 use std::io::{BufWriter, Write};
@@ -49,8 +48,8 @@ pub struct ReplayArgs {
 
 /// The application-specific parts of `lockstep replay`.
 pub struct Replayed<M: Machine> {
-    /// The application's schema.
-    pub schema: &'static dyn Schema,
+    /// The application's schema, and the reader of its configuration.
+    pub dialect: node::Dialect,
     /// Builds the state machine's configuration, from the cluster's if one was given.
     pub config: fn(Option<&Configuration>) -> M::Config,
     /// Prints an event on which two builds differ.
@@ -68,14 +67,18 @@ impl ReplayArgs {
             // Fix the last frame before starting the two builds. The log of a running cluster keeps growing,
             // so each build would otherwise stop at a different frame.
             let until = last_frame(&self.log, until).with_context(|| self.log.display().to_string())?;
-            let comparison =
-                Comparison { schema: replayed.schema, log: &self.log, until, config: self.config.as_deref() };
+            let comparison = Comparison {
+                schema: replayed.dialect.schema,
+                log: &self.log,
+                until,
+                config: self.config.as_deref(),
+            };
             let agree = compare_builds([old, new], &comparison, out)?;
             ensure!(agree, "the builds do not agree");
             return Ok(());
         }
         let configuration =
-            self.config.as_ref().map(|path| Configuration::load_for(replayed.schema, path)).transpose()?;
+            self.config.as_ref().map(|path| Configuration::load_for(replayed.dialect, path)).transpose()?;
         let mut replica = fresh::<M>(&(replayed.config)(configuration.as_ref()))?;
         if let Some(every) = self.marks {
             return self.write_checkpoints(&mut replica, until, every, out);

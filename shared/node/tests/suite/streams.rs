@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::time::Duration;
 use testing::ports::free_port;
-use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Rules, Seq, Term};
+use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Seq, Term};
 
 /// Polls until an expected message must have arrived, and the pause between two.
 const MAX_POLLS: u128 = testing::wait::PATIENCE.as_millis() / PAUSE.as_millis();
@@ -190,7 +190,7 @@ fn ack(seq: u64) -> Ack {
 }
 
 #[test]
-fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
+fn frames_take_the_acknowledgement_of_their_thread_along() {
     let mut cluster = cluster("");
     cluster.network.key = Some(seal::Key::new([7; 32]));
     // A synced acknowledgement would keep the frames waiting for the disk.
@@ -206,8 +206,7 @@ fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
     frames.begin_session(session, 1);
     frames.set_muted(false);
     // Any message with a checksum does as a frame. Nothing is repaired, since the sequencer works only here.
-    let mut publish = |rules, count| {
-        frames.set_rules(Rules(rules));
+    let mut publish = |count| {
         (0..count).for_each(|_| _ = frames.publish(&ack(0).to_bytes()));
         frames.do_work(Nanos(0)).unwrap();
     };
@@ -221,21 +220,20 @@ fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
         stream.take_ack()
     };
 
-    publish(5, 1);
+    // An acknowledgement that no frames wait for goes alone.
     sender.send(&ack(1).to_bytes()).unwrap();
-    assert_eq!(receive_up_to(1), None);
-    publish(6, 1);
+    publish(1);
     sender.send(&ack(2).to_bytes()).unwrap();
-    assert_eq!(receive_up_to(2), Some(ack(2)));
+    assert_eq!(receive_up_to(1), Some(ack(2)));
     // The logger acknowledges nothing in this cycle.
-    publish(6, 1);
+    publish(1);
     outbox.flush();
     sender.send(&ack(3).to_bytes()).unwrap();
-    assert_eq!(receive_up_to(3), None);
+    assert_eq!(receive_up_to(2), None);
     // Several datagrams do not wait, and take the waiting one with them.
-    publish(6, 1);
-    publish(6, 400);
-    assert_eq!(receive_up_to(404), None);
+    publish(1);
+    publish(400);
+    assert_eq!(receive_up_to(403), None);
     assert_eq!(receive(&mut acks, 2), [1, 3].map(|seq| ack(seq).to_bytes()));
 
     cluster.log.durability = Durability::Synced;
@@ -248,7 +246,6 @@ fn the_heartbeats_of_a_thread_leave_in_one_datagram_and_other_messages_at_once()
     let (nodes, outbox) = share_thread(&mut cluster, [Role::Gateway, Role::Logger, Role::Engine]);
     let mut listener = cluster.control_group(cluster.sequencer()).unwrap();
     let mut groups = nodes.each_ref().map(|node| cluster.control_group(node).unwrap());
-    cluster.publish_events(&nodes[2]).unwrap().set_rules(Rules(6));
     for (group, node) in groups.iter_mut().zip(&nodes) {
         let (role, incarnation, epoch, position) = (node.role, Incarnation(1), Epoch(1), Position::GENESIS);
         let heartbeat = NodeHeartbeat {

@@ -243,7 +243,7 @@ fn a_version_takes_effect_where_the_log_activates_it() {
     log.restart();
     assert_eq!(log.request(&mut client, b""), "3");
     let stream = log.replica.stream_state();
-    assert!(stream.rules() == Rules(2) && stream.cluster_rules().bundles_datagrams());
+    assert!(stream.rules() == Rules(2) && stream.cluster_rules() >= Rules(6));
     assert!(matches!(log.activate(3), Err(Divergence::UnknownRules { .. })));
 }
 

@@ -96,6 +96,7 @@ mod tests {
     use super::*;
     use cluster::Role;
     use cluster::status::Traffic;
+    use exchange_config::ExchangeConfiguration as _;
     use node::Configuration;
     use std::net::SocketAddr;
     use std::path::Path;

@@ -16,7 +16,7 @@ impl StatusBoard {
         };
         let concessions: BTreeSet<_> = configuration.nodes.iter().flat_map(of_node).collect();
         let mut notices: Vec<_> = concessions.iter().map(ToString::to_string).collect();
-        if configuration.extensions.backup.is_none() {
+        if configuration.backup.is_none() {
             notices.push(
                 "no backup is scheduled, so losing all hosts loses everything: set backup.to".to_owned(),
             );

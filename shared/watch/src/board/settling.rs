@@ -175,6 +175,7 @@ mod tests {
     use super::*;
     use cluster::status::Traffic;
     use cluster::{Disputes, EngineMode};
+    use exchange_config::ExchangeConfiguration as _;
     use node::Configuration;
     use std::net::SocketAddr;
     use std::path::Path;

@@ -1,7 +1,6 @@
 //! A client of the binary protocol beside those of FIX, under the faults of each seed.
 
-use sim::plan::Plan;
-use sim::run_plan;
+use sim::{plans, run_plan};
 
 const RUNS: u64 = 30;
 
@@ -9,7 +8,7 @@ const RUNS: u64 = 30;
 fn every_request_of_a_binary_client_has_one_answer_and_is_executed_once() {
     let (mut reconnects, mut acted, mut compact) = (0, 0, 0);
     for seed in 0..RUNS {
-        let outcome = run_plan(Plan::with_binary_client(seed), false);
+        let outcome = run_plan(plans::with_binary_client(seed), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         reconnects +=
             outcome.counts.get("binary client reconnected with unanswered requests").copied().unwrap_or(0);

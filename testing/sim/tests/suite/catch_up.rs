@@ -8,10 +8,10 @@
 
 use cluster::Role;
 use node::configuration::Durability;
-use sim::faults::{self, InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::Counts;
+use sim::{plans, run_plan};
+use simulator::faults::{self, InjectedFault, PlannedFault};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 use wire::Nanos;
 
 /// Runs for each role.
@@ -48,7 +48,7 @@ fn plans(role: Role) -> impl Iterator<Item = Plan> {
             && plan.configuration.log.durability == Durability::Synced
             && !unmounts_disks(plan)
     };
-    let plans = (60_000..).map(|seed| Plan { fault_count: 0, ..Plan::of(seed) });
+    let plans = (60_000..).map(|seed| Plan { fault_count: 0, ..plans::of(seed) });
     plans.filter(is_suited).take(RUNS).map(move |mut plan| {
         let node = hosts(&plan, role).pop().expect("there are several");
         plan.quality.queue = 64;

@@ -4,9 +4,9 @@
 use coordinator::{Action, Answer, ClusterId, Coordinator, Event, Request};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use sim::Simulation;
 use sim::clients::LedgerAnswer;
-use sim::plan::Plan;
+use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
+use simulator::plan::Plan;
 use std::collections::BTreeMap;
 use transit::{Amount, Entry, Listed, Listing, PartnerListing, Remittance, Step, StepResult};
 use wire::event::{EventData, RejectReason};
@@ -62,7 +62,7 @@ fn field(tag: u32, value: impl ToString) -> (u32, String) {
 
 impl Cluster {
     fn new(at: usize, seed: u64) -> Self {
-        let plan = Plan { requests: 60, ..Plan::of(2 * seed + at as u64) };
+        let plan = Plan { requests: 60, ..plans::of(2 * seed + at as u64) };
         let mut simulation = Simulation::new(plan);
         simulation.request_ledger(SENDER, "UA", "open", vec![field(5002, format!("alice-{at}"))]);
         simulation.request_ledger(CARRIER, "UA", "open", vec![field(5002, other(at))]);

@@ -1,8 +1,7 @@
 //! The operator lists, ends and settles contracts, and the clients trade them, under the faults of each seed.
 
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::{Counts, OF_CONTRACTS};
+use sim::{plans, run_plan};
+use simulator::trace::{Counts, OF_CONTRACTS};
 
 const RUNS: u64 = 8;
 
@@ -10,7 +9,7 @@ const RUNS: u64 = 8;
 fn every_contract_is_settled_and_each_client_learns_its_payments() {
     let mut counts = Counts::default();
     for seed in 0..RUNS {
-        let outcome = run_plan(Plan::with_contracts(seed), false);
+        let outcome = run_plan(plans::with_contracts(seed), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         outcome.counts.into_iter().for_each(|(what, times)| *counts.entry(what).or_default() += times);
     }

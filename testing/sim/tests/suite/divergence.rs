@@ -4,10 +4,10 @@
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test suite divergence::`
 
-use sim::faults::{InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::Counts;
+use sim::{plans, run_plan};
+use simulator::faults::{InjectedFault, PlannedFault};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 use wire::Nanos;
 
 /// Runs of each test.
@@ -35,7 +35,7 @@ fn campaign(plans: impl Iterator<Item = Plan>) -> Counts {
 /// A run in which engines diverge twice, one after the other, while other nodes come and go. Engines do not
 /// crash: the state of an engine that is alone cannot be checked by another one.
 fn with_a_correct_engine(seed: u64, hot: [bool; 2]) -> Plan {
-    let mut plan = Plan { fault_count: 0, ..Plan::of(seed) };
+    let mut plan = Plan { fault_count: 0, ..plans::of(seed) };
     plan.fault_period = Nanos(2 * Nanos::SECOND.0);
     plan.think_time = Nanos(plan.fault_period.0 / u64::from(plan.requests));
     plan.configuration.snapshot.commands = 60;
@@ -82,7 +82,7 @@ fn a_hot_engine_that_diverges_is_found_and_replaced() {
 #[test]
 fn diverging_engines_are_found_among_all_other_faults() {
     let counts = campaign((200..200 + RUNS).map(|seed| {
-        let mut plan = Plan::of(seed);
+        let mut plan = plans::of(seed);
         // An engine may be alone here, and its wrong snapshots would be trusted.
         plan.configuration.snapshot.commands = 0;
         let at = Nanos(plan.fault_period.0 / 3 + 1);

@@ -1,10 +1,10 @@
 //! Changes of leader on three hosts: reserved epochs, and the tail of the log.
 
 use cluster::Role;
-use sim::faults::{InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::trace::Counts;
-use sim::{Simulation, run_plan};
+use sim::{ExchangeRun as _, Simulation, plans, run_plan};
+use simulator::faults::{InjectedFault, PlannedFault};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 use wire::Nanos;
 
 const RUNS: u64 = 4;
@@ -13,7 +13,7 @@ const LASTS: Nanos = Nanos(2 * Nanos::SECOND.0);
 
 /// A plan with a reliable network and only these faults, each with its delay after `BEGINS`.
 fn plan(seed: u64, faults: &[(Nanos, InjectedFault)]) -> Plan {
-    let mut plan = Plan::with_network_faults(seed);
+    let mut plan = plans::with_network_faults(seed);
     plan.configuration.processes.clear();
     (plan.quality.loss, plan.quality.late, plan.quality.refuse) = (0, 0, 0);
     let planned = |&(delay, fault)| PlannedFault { at: BEGINS.saturating_add(delay), lasts: LASTS, fault };

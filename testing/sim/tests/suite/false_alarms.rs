@@ -2,9 +2,9 @@
 //! and the false alarms end if the successor may wait longer after each one.
 
 use cluster::{Role, SuspicionTimeout};
-use sim::faults::{InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::{Outcome, run_plan};
+use sim::{plans, run_plan};
+use simulator::Outcome;
+use simulator::faults::{InjectedFault, PlannedFault};
 use wire::Nanos;
 
 /// The back-off allows about ten false alarms in each run, within a few hundred milliseconds. So there are
@@ -36,7 +36,7 @@ const OTHER_FAULTS: [&str; 2] = ["file system mounted again", "disk not mounted 
 
 /// A short run under load, with this loss of heartbeats per mille and this `timing.takeover_backoff`.
 fn run(seed: u64, lost: Option<u32>, backoff: u32) -> Outcome {
-    let mut plan = Plan::of(seed);
+    let mut plan = plans::of(seed);
     plan.fault_count = 0;
     let heartbeat_loss = |lost| PlannedFault {
         at: LOSS_BEGINS,
@@ -121,7 +121,7 @@ fn without_a_back_off_the_false_alarms_go_on_and_clients_notice_nothing() {
 /// The takeovers in six runs in which the sequencers stall for twice the timeout, and the hot engine for this much longer.
 fn takeovers_after_a_stall(longer: Nanos) -> u64 {
     let run = |seed| {
-        let mut plan = Plan::of(seed);
+        let mut plan = plans::of(seed);
         (plan.fault_count, plan.fault_period) = (0, Nanos::SECOND);
         // Lost and late heartbeats cause takeovers of their own.
         (plan.quality.loss, plan.quality.late) = (0, 0);

@@ -1,13 +1,12 @@
 //! A cluster whose rules are below the floor.
 
-use sim::plan::Plan;
-use sim::run_plan;
+use sim::{plans, run_plan};
 
 #[test]
 fn old_rules_keep_clients_and_the_calendar_waiting_through_failovers_until_the_activation() {
     let mut failovers = 0;
     for seed in 0..12 {
-        let outcome = run_plan(Plan::with_old_rules(seed), false);
+        let outcome = run_plan(plans::with_old_rules(seed), false);
         // The history's checker rejects a logon, a definition, a step or a later timestamp below the floor. A run ends
         // only when every client has had its requests answered.
         assert_eq!(outcome.violation, None, "seed {seed}");

@@ -1,11 +1,12 @@
 //! A client repeats transfers whose ids the engines have forgotten, under the faults of each seed and with an index that lags.
 
 use crate::disk::Disk;
+use exchange_config::ExchangeConfiguration as _;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use sim::Simulation;
-use sim::plan::Plan;
+use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
+use simulator::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::event::{EventData, RejectReason};
 use wire::{Event, Nanos};
@@ -18,8 +19,9 @@ const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// Returns how many repetitions of forgotten ids were answered; `None` if the cluster has given up history.
 fn run(seed: u64) -> Option<u32> {
-    let mut plan = Plan { requests: 0, poison: 0, ..Plan::of(seed) };
-    (plan.configuration.engine.names, plan.configuration.engine.resting_orders) = (REMEMBERED, 64);
+    let mut plan = Plan { requests: 0, poison: 0, ..plans::of(seed) };
+    let limits = &mut plan.configuration.venue_mut().engine;
+    (limits.names, limits.resting_orders) = (REMEMBERED, 64);
     let (mut simulation, published) = (Simulation::new(plan), PublishedIds::default());
     let limits = IndexLimits { recent_ids: 32, waiting_tables: 64, filter_bytes: 1 << 12 };
     let mut index = OrderIds::open(Disk::default(), 1, [5, 6], limits, published.clone()).unwrap();

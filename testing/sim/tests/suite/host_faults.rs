@@ -1,8 +1,7 @@
 //! Wrong clocks and bit rot in every log, beside the faults that a seed plans by itself.
 
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::{Counts, OF_HOST_FAULTS};
+use sim::{plans, run_plan};
+use simulator::trace::{Counts, OF_HOST_FAULTS};
 
 #[test]
 fn wrong_clocks_and_bit_rot_lose_nothing_expire_nothing_and_need_no_operator() {
@@ -11,7 +10,7 @@ fn wrong_clocks_and_bit_rot_lose_nothing_expire_nothing_and_need_no_operator() {
     // In 4,291 the simulator took a second logger's disk before the first one had its log again.
     // In 2,701 a logger whose disk was too full for the first frame gave up its vote at its next start.
     for seed in (0..80).chain([2_701, 3_557, 4_291]) {
-        let outcome = run_plan(Plan::with_host_faults(seed), false);
+        let outcome = run_plan(plans::with_host_faults(seed), false);
         assert_eq!(outcome.violation, None, "again with `--seed {seed} --host-faults --trace`");
         counts.extend(outcome.counts);
     }

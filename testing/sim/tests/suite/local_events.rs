@@ -3,10 +3,10 @@
 
 use cluster::Role;
 use node::configuration::Standby;
-use sim::faults::{self, InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::Counts;
+use sim::{plans, run_plan};
+use simulator::faults::{self, InjectedFault, PlannedFault};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 use wire::Nanos;
 
 const RUNS: u64 = 6;
@@ -17,8 +17,8 @@ const EXPIRED: &str = "request for the multicast expired";
 
 /// Two seconds of trading in shared processes, with only these faults. Their argument is the first engine.
 fn plan(seed: u64, faults: impl Fn(usize) -> Vec<PlannedFault>) -> Plan {
-    let mut plan = Plan { fault_count: 0, ..Plan::with_shared_processes(seed) };
-    plan.configuration.extensions.local_events = true;
+    let mut plan = Plan { fault_count: 0, ..plans::with_shared_processes(seed) };
+    plan.configuration.local_events = true;
     plan.configuration.standby = Standby::Echo;
     plan.configuration.snapshot.commands = 60;
     plan.fault_period = Nanos(2 * Nanos::SECOND.0);
@@ -66,7 +66,7 @@ fn without_faults_the_multicast_ends_and_is_not_requested_again() {
 fn without_the_setting_no_reader_joins_its_engine() {
     let runs_with = campaign(|seed| {
         let mut plan = plan(seed, |_| Vec::new());
-        plan.configuration.extensions.local_events = false;
+        plan.configuration.local_events = false;
         plan
     });
     assert_eq!([JOINED, EXPIRED, REQUESTED].map(runs_with), [0; 3]);

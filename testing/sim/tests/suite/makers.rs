@@ -1,19 +1,19 @@
 //! Market makers under overload, with logouts and changes of gateway.
 
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::{Counts, OF_FLOODS, OF_MAKERS};
+use sim::{plans, run_plan};
+use simulator::plan::Plan;
+use simulator::trace::{Counts, OF_FLOODS, OF_MAKERS};
 
 const RUNS: u64 = 60;
 
 #[test]
 fn every_order_quote_and_transfer_has_one_outcome_which_its_client_learns() {
-    run_seeds(Plan::with_makers, OF_MAKERS);
+    run_seeds(plans::with_makers, OF_MAKERS);
 }
 
 #[test]
 fn every_order_and_cancel_of_a_flood_has_one_outcome_which_its_client_learns() {
-    run_seeds(Plan::with_floods, OF_FLOODS);
+    run_seeds(plans::with_floods, OF_FLOODS);
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn rare_cases_of_floods() {
     ];
     for (case, seeds) in cases {
         for seed in seeds {
-            let violation = run_plan(Plan::with_floods(*seed), false).violation;
+            let violation = run_plan(plans::with_floods(*seed), false).violation;
             assert!(violation.is_none(), "{case}, seed {seed}: {violation:?}");
         }
     }

@@ -1,7 +1,6 @@
 //! Empty loggers begin a log only on an operator's order, which one supervisor spreads to the others.
 
-use sim::Simulation;
-use sim::plan::Plan;
+use sim::{ExchangeRun as _, Simulation, plans};
 use wire::Nanos;
 
 const RUNS: u64 = 12;
@@ -17,7 +16,7 @@ fn reaches(simulation: &mut Simulation, condition: impl Fn(&Simulation) -> bool)
 #[test]
 fn no_fault_lets_a_new_log_begin_before_one_supervisor_has_the_order() {
     for seed in 0..RUNS {
-        let plan = Plan::of(seed);
+        let plan = plans::of(seed);
         let faults_end = plan.fault_period;
         let mut simulation = Simulation::new(plan);
         simulation.set_founders(0);

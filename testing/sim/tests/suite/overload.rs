@@ -1,9 +1,8 @@
 //! More load than the log can take, and hosts that get too little CPU time.
 
-use sim::faults::{InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::trace::OF_OVERLOADS;
-use sim::{Simulation, run_plan};
+use sim::{ExchangeRun as _, Simulation, plans, run_plan};
+use simulator::faults::{InjectedFault, PlannedFault};
+use simulator::trace::OF_OVERLOADS;
 use wire::Nanos;
 
 const RUNS: u64 = 4;
@@ -11,7 +10,7 @@ const RUNS: u64 = 4;
 #[test]
 fn a_polite_member_and_the_operator_are_served_beside_a_greedy_member() {
     for seed in 0..RUNS {
-        let outcome = run_plan(Plan::with_greedy_member(seed), false);
+        let outcome = run_plan(plans::with_greedy_member(seed), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         for (what, _) in OF_OVERLOADS {
             assert!(outcome.counts.contains_key(what), "seed {seed} lacks {what}: {:?}", outcome.counts);
@@ -25,7 +24,7 @@ fn is_starved_leader_replaced(seed: u64, period: Nanos) -> bool {
     const LASTS: Nanos = Nanos(6 * Nanos::SECOND.0);
     let plan = |starved: Option<usize>| {
         // This plan has no faults of its own choice.
-        let mut plan = Plan::with_network_faults(seed);
+        let mut plan = plans::with_network_faults(seed);
         plan.configuration.processes.clear();
         (plan.quality.loss, plan.quality.late, plan.quality.refuse) = (0, 0, 0);
         let freezes = |at| {

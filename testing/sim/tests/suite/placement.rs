@@ -1,8 +1,8 @@
 //! Which engine the supervisors name first, and that no guarantee depends on the nodes that they take to share a process.
 
 use node::configuration::ProcessEntry;
-use sim::plan::Plan;
-use sim::{Simulation, run_plan};
+use sim::{ExchangeRun as _, Simulation, plans, run_plan};
+use simulator::plan::Plan;
 use wire::{Nanos, NodeId};
 
 const RUNS: u64 = 30;
@@ -36,14 +36,14 @@ fn first_active(plan: Plan) -> [String; 2] {
 #[test]
 fn the_first_hot_engine_is_the_configured_one() {
     for seed in 0..RUNS {
-        assert_eq!(first_active(Plan::of(seed))[1], "engine-1", "seed {seed}");
+        assert_eq!(first_active(plans::of(seed))[1], "engine-1", "seed {seed}");
     }
 }
 
 #[test]
 fn the_first_hot_engine_is_in_the_process_of_the_leading_sequencer() {
     for seed in 0..RUNS {
-        let [sequencer, engine] = first_active(crossed(Plan::of(seed)));
+        let [sequencer, engine] = first_active(crossed(plans::of(seed)));
         assert!(CROSSED.contains(&[&sequencer, &engine]), "seed {seed}: {sequencer} with {engine}");
     }
 }
@@ -52,7 +52,7 @@ fn the_first_hot_engine_is_in_the_process_of_the_leading_sequencer() {
 fn every_guarantee_holds_with_shared_processes_and_two_journals_of_events() {
     let (mut damaged, mut recalls, mut carried) = (0, 0, 0);
     for seed in 0..RUNS {
-        let outcome = run_plan(Plan::with_shared_processes(seed), false);
+        let outcome = run_plan(plans::with_shared_processes(seed), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         damaged += outcome.counts.get("damaged datagram shared in a process").copied().unwrap_or(0);
         recalls += outcome.counts.get("missed events looked for").copied().unwrap_or(0);
@@ -66,7 +66,7 @@ fn every_guarantee_holds_with_shared_processes_and_two_journals_of_events() {
 fn every_guarantee_holds_under_faults_with_these_choices() {
     let mut epochs = 0;
     for seed in 40_000..40_000 + RUNS {
-        let outcome = run_plan(crossed(Plan::of(seed)), false);
+        let outcome = run_plan(crossed(plans::of(seed)), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         epochs += outcome.counts.get("epoch granted").copied().unwrap_or(0);
     }

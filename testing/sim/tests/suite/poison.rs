@@ -3,9 +3,9 @@
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test suite poison::`
 
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::Counts;
+use sim::{plans, run_plan};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 
 /// Each run has two such orders.
 const RUNS: u64 = 40;
@@ -14,7 +14,7 @@ const RUNS: u64 = 40;
 fn commands_that_make_engines_panic_are_quarantined() {
     let mut counts = Counts::new();
     for seed in 0..RUNS {
-        let outcome = run_plan(Plan { poison: 2, ..Plan::of(seed) }, false);
+        let outcome = run_plan(Plan { poison: 2, ..plans::of(seed) }, false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         for (what, times) in outcome.counts {
             *counts.entry(what).or_default() += times;

@@ -1,8 +1,8 @@
 //! An operator's recovery, after which the abandoned host returns.
 
-use sim::plan::Plan;
-use sim::run_plan;
-use sim::trace::OF_RECOVERIES;
+use sim::{plans, run_plan};
+use simulator::plan::Plan;
+use simulator::trace::OF_RECOVERIES;
 use std::collections::BTreeSet;
 
 #[test]
@@ -12,7 +12,7 @@ fn nothing_that_the_survivors_acknowledge_after_a_recovery_is_lost() {
     // restarts while the supervisors are down, so nobody sends the events that a journal lacks. In 889 and 929, the new
     // leader asks an abandoned gateway for commands that only the abandoned history has committed.
     for seed in (0..30).chain([136, 462, 889, 929, 943]) {
-        let outcome = run_plan(Plan::with_recovery(seed), false);
+        let outcome = run_plan(plans::with_recovery(seed), false);
         assert_eq!(outcome.violation, None, "seed {seed}");
         happened.extend(outcome.counts.into_keys());
     }
@@ -23,7 +23,7 @@ fn nothing_that_the_survivors_acknowledge_after_a_recovery_is_lost() {
 fn followers_that_trust_any_logger_call_a_wrong_position_current() {
     let mut missed = BTreeSet::from(["abandoned follower", "outdated follower"]);
     for seed in 0..60 {
-        let plan = Plan { loggers_tell_state: false, ..Plan::with_recovery(seed) };
+        let plan = Plan { followers_ask_loggers: false, ..plans::with_recovery(seed) };
         run_plan(plan, false).violation.inspect(|violation| _ = missed.remove(violation.check));
         if missed.is_empty() {
             return;
@@ -36,7 +36,7 @@ fn followers_that_trust_any_logger_call_a_wrong_position_current() {
 fn an_accepted_loss_keeps_the_cluster_closed_through_failovers_until_the_operator_opens_it() {
     let (mut opened, mut failovers) = (0, 0);
     for seed in 30..50 {
-        let outcome = run_plan(Plan::with_recovery(seed), false);
+        let outcome = run_plan(plans::with_recovery(seed), false);
         // The history's checker rejects a trade, a payment or a later timestamp in a closed cluster.
         assert_eq!(outcome.violation, None, "seed {seed}");
         let count = |what| outcome.counts.get(what).copied().unwrap_or(0);

@@ -4,12 +4,13 @@
 #![expect(clippy::print_stdout, reason = "the counts are what one reads after a failure")]
 
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use node::configuration::Durability;
-use sim::faults::{InjectedFault, PlannedFault};
-use sim::plan::Plan;
-use sim::trace::Counts;
-use sim::{Simulation, run_plan};
+use sim::{ExchangeRun as _, Simulation, plans, run_plan};
+use simulator::faults::{InjectedFault, PlannedFault};
+use simulator::plan::Plan;
+use simulator::trace::Counts;
 use std::path::Path;
 use wire::Nanos;
 
@@ -39,7 +40,7 @@ fn packed_datagrams_slices_and_stop_conditions_occur_under_faults() {
     // Only about one seed in thirty has a mass cancel large enough to be reported in slices. Which seeds those
     // are changes with the protocol, so search instead of naming one.
     for seed in 95_000..95_400 {
-        let counts = run_all(std::iter::once(Plan::of(seed)));
+        let counts = run_all(std::iter::once(plans::of(seed)));
         missing.retain(|event| count(&counts, event) == 0);
         if missing.is_empty() {
             return;
@@ -67,8 +68,8 @@ fn an_exchange_opens_and_closes_by_its_calendar_under_faults() {
     let text = std::fs::read_to_string(&path).expect("the default cluster");
     let configuration = Configuration::parse(&path, &(text + CALENDAR)).expect("a valid configuration");
     let counts = run_all((90_000..90_000 + RUNS).map(|seed| {
-        let mut plan = Plan::of(seed);
-        plan.configuration.calendar = configuration.calendar.clone();
+        let mut plan = plans::of(seed);
+        plan.configuration.venue_mut().calendar = configuration.venue().calendar.clone();
         plan
     }));
     assert!(count(&counts, "trading day ended by the calendar") >= RUNS / 2);
@@ -82,7 +83,7 @@ fn every_command_of_an_operator_is_executed_once_and_in_order() {
     const RUNS: u64 = 40;
     /// Every third one is about a node.
     const INSTRUCTIONS: u64 = 18;
-    let plans = (70_000..70_000 + RUNS).map(|seed| Plan { instructions: INSTRUCTIONS, ..Plan::of(seed) });
+    let plans = (70_000..70_000 + RUNS).map(|seed| Plan { instructions: INSTRUCTIONS, ..plans::of(seed) });
     let counts = run_all(plans);
     let given = count(&counts, "operator's instruction given");
     assert!(given > RUNS * INSTRUCTIONS, "some are lost and sent again");
@@ -104,7 +105,7 @@ fn the_orders_of_clients_that_are_gone_are_cancelled() {
     /// A seed that failed: a logger's older disk was mounted after a loss.
     const FAILED_BEFORE: u64 = 51_087;
     let counts = run_all((50_000..50_000 + RUNS).chain([FAILED_BEFORE]).map(|seed| {
-        let mut plan = Plan::of(seed);
+        let mut plan = plans::of(seed);
         let gateways = (0..).zip(&plan.configuration.nodes).filter(|(_, node)| node.role == Role::Gateway);
         // All gateways are down for so long that their clients count as disconnected.
         let crashes = gateways.map(|(at, _)| PlannedFault {
@@ -128,7 +129,7 @@ fn engines_begin_with_snapshots_and_pass_over_damaged_ones() {
     /// Many more than a seed plans by itself.
     const FAULTS: usize = 24;
     let counts = run_all((30_000..30_000 + RUNS).map(|seed| {
-        let mut plan = Plan { fault_count: FAULTS, ..Plan::of(seed) };
+        let mut plan = Plan { fault_count: FAULTS, ..plans::of(seed) };
         plan.configuration.snapshot.commands = 60;
         plan
     }));
@@ -141,7 +142,7 @@ fn engines_begin_with_snapshots_and_pass_over_damaged_ones() {
 #[test]
 fn no_snapshots_are_written_where_the_configuration_has_none() {
     let counts = run_all((0..3).map(|seed| {
-        let mut plan = Plan::of(seed);
+        let mut plan = plans::of(seed);
         plan.configuration.snapshot.commands = 0;
         plan
     }));
@@ -162,7 +163,7 @@ fn storage_outages(outage: fn(usize) -> InjectedFault, hide_losses: bool) -> imp
         let Configuration { log, .. } = &plan.configuration;
         plan.configuration.nodes_of(Role::Logger).count() == 3 && log.durability == Durability::Written
     };
-    (50_000..).map(Plan::of).filter(suits).take(RUNS).map(move |mut plan| {
+    (50_000..).map(plans::of).filter(suits).take(RUNS).map(move |mut plan| {
         let nodes = &plan.configuration.nodes;
         let loggers: Vec<_> = (0..nodes.len()).filter(|at| nodes[*at].role == Role::Logger).collect();
         let mut add = |ms: u64, lasts: u64, fault| {
@@ -218,7 +219,7 @@ fn trading_continues_without(name: &str, fault: fn(usize) -> InjectedFault) {
     /// Reports must arrive within this time afterwards.
     const REPORT_TIME: Nanos = Nanos::from_millis(200);
     for seed in 0..RUNS {
-        let mut plan = Plan::of(seed);
+        let mut plan = plans::of(seed);
         plan.fault_count = 0;
         (plan.fault_period, plan.think_time) = (LASTS, Nanos(LASTS.0 / u64::from(plan.requests)));
         let node = plan.configuration.nodes.iter().position(|node| node.name == name);

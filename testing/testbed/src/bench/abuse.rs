@@ -7,6 +7,7 @@ use crate::clients::abusive::{self, AbusiveClient, Behaviour, Counters};
 use crate::clients::idle::{self, IdleClients, IdleStatus};
 use crate::load::{Pace, Plan, RunLength};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use std::fmt;

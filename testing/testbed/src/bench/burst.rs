@@ -6,6 +6,7 @@ use crate::bench::baseline::{self, Baseline};
 use crate::goals::{Goals, Weight};
 use crate::load::burst::{self, Burst, DutyCycle};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use hdrhistogram::Histogram;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, Shutdown};

@@ -4,6 +4,7 @@ use crate::load::Plan;
 use crate::load::lean::{Outcome, polite};
 use anyhow::{Context, ensure};
 use cluster::{AdminCommand, Instruction, Message, OperatorRequest, SignedInstruction};
+use exchange_config::ExchangeConfiguration as _;
 use node::{Configuration, Shutdown};
 use watch::monitor::ClusterMonitor;
 use wire::command::{Phase, SetPhase};
@@ -45,7 +46,8 @@ fn slowest_halt(
     shutdown: &Shutdown,
 ) -> anyhow::Result<Nanos> {
     // The load trades only the first instrument, so halting the last one does not end the overload.
-    let instrument = configuration.instruments.last().context("the cluster has no instrument")?.instrument;
+    let instrument =
+        configuration.venue().instruments.last().context("the cluster has no instrument")?.instrument;
     let act = OperatorAction { by: OperatorName::new(b"bench")?, why: ReasonText::new(b"a benchmark")? };
     let halt = AdminCommand::of(&SetPhase { instrument, phase: Phase::Halted, reserved: [0; 3], act });
     let mut monitor = ClusterMonitor::open(configuration.clone(), None)?;

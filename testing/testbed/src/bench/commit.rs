@@ -7,6 +7,7 @@ use super::{Pairs, QUANTILES, from_seconds, micros, temporary_directory};
 use crate::load::{self, Pace, Plan, RunLength};
 use anyhow::Context;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use hdrhistogram::Histogram;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, Shutdown};

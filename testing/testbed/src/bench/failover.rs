@@ -12,6 +12,7 @@ use crate::goals::{Goals, Weight};
 use crate::load::fix_addresses;
 use anyhow::{Context, ensure};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
 use rand::rngs::SmallRng;
@@ -274,7 +275,7 @@ impl ClusterRun<'_> {
         };
         let mut gateways = fix_addresses(&configuration);
         let mut moving_clients = Vec::new();
-        for session in configuration.sessions.iter().rev().take(self.moving_clients()) {
+        for session in configuration.venue().sessions.iter().rev().take(self.moving_clients()) {
             moving_clients.push(MovingClient::start(session.comp_id.clone(), gateways.clone())?);
             gateways.rotate_left(1);
         }

@@ -7,6 +7,7 @@ use crate::load::{self, Pace, Plan, Report, RunLength, fix_addresses};
 use anyhow::{Context, ensure};
 use cluster::status::Detail;
 use cluster::{Role, Status};
+use exchange_config::ExchangeConfiguration as _;
 use hdrhistogram::Histogram;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, NodeEntry, Shutdown};

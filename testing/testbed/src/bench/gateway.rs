@@ -6,6 +6,7 @@ use super::{Pairs, QUANTILES, drive, from_seconds, micros, temporary_directory};
 use crate::bench::baseline::{self, Baseline};
 use crate::load::{FlowShape, Instrument, Pace, Plan, RunLength, fix_addresses};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use std::io::Write;

@@ -5,6 +5,7 @@ use super::{Pairs, micros, temporary_directory};
 use crate::clients::web::HttpConnection;
 use crate::goals::{Goals, Weight};
 use anyhow::{Context, bail, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
 use node::{Clock, Configuration, Shutdown};
 use std::io::Write;
@@ -89,7 +90,7 @@ pub(super) fn run(args: HistoryArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     let plan = LocalPlan { webs: 1, sessions: 1, more, ..LocalPlan::of(Shape::Development) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let api = configuration.node("web-1")?.api.context("a web node is planned")?;
-    let remembered = configuration.engine.names;
+    let remembered = configuration.venue().engine.names;
     let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
     cluster.wait_until_ready(shutdown)?;
     cluster.wait_until_settled(PATIENCE, shutdown)?;

@@ -7,6 +7,7 @@ use crate::goals::{Goals, Weight};
 use crate::load::lean::{self, Protocol};
 use crate::load::{Pace, Plan, RunLength, fix_addresses};
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::metrics::OrderLatency;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown};

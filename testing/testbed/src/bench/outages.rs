@@ -7,6 +7,7 @@ use crate::clients::web::HttpConnection;
 use crate::wallet::NO_RATE_LIMITS;
 use anyhow::{Context, ensure};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Clock, Configuration, NodeEntry, Shutdown};
 use serde_json::Value;

@@ -5,6 +5,7 @@ use super::positions::Holders;
 use super::{median, resting, temporary_directory};
 use crate::clients::fix_client::{EXCHANGE, FixClient, connect};
 use anyhow::{Context, bail, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use fix::tags::{self, msg_type};
 use fix::{Config, Fields, timestamp};
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, log_of};

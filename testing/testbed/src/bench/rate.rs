@@ -6,6 +6,7 @@ use super::{Pairs, SHARED_MEMORY, drive, from_seconds, micros, temporary_directo
 use crate::goals::{Goals, Weight};
 use crate::load::{Pace, Plan, RunLength, fix_addresses};
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown, ThreadConfig};
 use std::io::Write;

@@ -2,6 +2,7 @@
 
 use crate::load::{self, Files, FlowShape, Pace, Plan, RunLength, fix_addresses};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalPlan;
 use node::{Configuration, Shutdown};
 use std::io::Write;
@@ -32,7 +33,7 @@ pub(super) fn fill(
     let records = directory.join("resting");
     std::fs::create_dir_all(&records).with_context(|| format!("cannot create {}", records.display()))?;
     let gateways = fix_addresses(configuration);
-    let fillers = configuration.sessions.iter().skip(sessions);
+    let fillers = configuration.venue().sessions.iter().skip(sessions);
     let clients = fillers.map(|session| session.comp_id.clone()).collect();
     let plan = Plan {
         pace: Pace::Window(WINDOW),

@@ -9,6 +9,7 @@ use crate::load::{Pace, Plan, RunLength};
 use anyhow::{Context, ensure};
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use std::io::Write;

@@ -15,6 +15,7 @@ use super::{Pairs, QUANTILES, SHARED_MEMORY, drive, from_seconds, micros, tempor
 use crate::bench::baseline::Baseline;
 use crate::load::{Pace, Plan, Report, RunLength, fix_addresses};
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use std::io::Write;

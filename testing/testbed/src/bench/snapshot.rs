@@ -5,6 +5,7 @@ use crate::load::{self, Pace, Plan, RunLength, fix_addresses};
 use anyhow::{Context, ensure};
 use archive::{HistoryClient, SnapshotEntry};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown, ThreadConfig};
 use std::io::Write;

@@ -10,6 +10,7 @@ use bus::{
     Publication as _, PublicationConfig, PublisherConfig, Session, SocketOptions, StreamKind,
     Subscription as _, mold,
 };
+use exchange_config::ExchangeConfiguration as _;
 use launcher::Ports;
 use launcher::Transport;
 use node::process::StopOnDrop;

@@ -8,6 +8,7 @@ use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::lean::Protocol;
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{CORE_ROLES, LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Clock, Configuration, IdleStrategy, Shutdown, ThreadConfig};
 use rustix::process::{Pid, getpid};

@@ -7,6 +7,7 @@ use super::{Pairs, QUANTILES, from_seconds, median, micros, temporary_directory}
 use crate::clients::web::HttpConnection;
 use anyhow::{Context, ensure};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use hdrhistogram::Histogram;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
 use node::{Clock, Configuration, Shutdown};

@@ -3,6 +3,7 @@
 use super::temporary_directory;
 use crate::clients::web::HttpConnection;
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};
@@ -29,7 +30,7 @@ impl Venue {
         let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;
         let web = configuration.node("web-1").context("a web node is planned")?;
-        let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
+        let admin = web.listeners.admin.context("the web node has no `admin`")?.to_string().parse()?;
         let api = web.api.context("it has that address")?;
         let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
         cluster.wait_until_ready(shutdown)?;

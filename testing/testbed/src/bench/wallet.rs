@@ -11,6 +11,7 @@ use super::{from_seconds, median, temporary_directory};
 use crate::clients::web::HttpConnection;
 use crate::wallet::{self, CLUSTER_NAMES, Coordinators, NO_RATE_LIMITS, Wallets, account_name};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
 use node::{Configuration, Shutdown};
 use rand::rngs::SmallRng;

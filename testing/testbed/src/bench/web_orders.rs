@@ -6,6 +6,7 @@ use super::{from_seconds, median, micros, temporary_directory};
 use crate::clients::web::{HttpConnection, WebSocketListeners};
 use anyhow::{Context, ensure};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
 use node::{Clock, Configuration, Shutdown};
 use std::io::Write;

@@ -7,6 +7,7 @@ use client::{
     Answer, CancelOrder, Client, Config, Error, Gateways, NewOrder, Operation, OrderTerms, Outcome,
     RejectCode,
 };
+use exchange_config::ExchangeConfiguration as _;
 use node::{Configuration, Shutdown};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -42,12 +43,13 @@ impl BinaryLoad {
         patience: Nanos,
     ) -> anyhow::Result<Self> {
         let session = configuration
+            .venue()
             .sessions
             .iter()
             .find(|session| session.comp_id == comp_id)
             .context("no such session")?;
         let account =
-            configuration.accounts.iter().find(|account| account.participant == session.participant);
+            configuration.venue().accounts.iter().find(|account| account.participant == session.participant);
         let treasury = account.context("its participant has no account")?.id.to_string();
         let (stop, gateways, mut config) = (
             Shutdown::default(),

@@ -11,6 +11,7 @@ use super::target::{Lab, TestCluster};
 use crate::cluster::other_site::{OtherSite, UnsteadySite};
 use anyhow::{Context, bail, ensure};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{
     LocalCluster, LocalPlan, RunDirectory, RunningTransport, Shape, Transport, binaries_beside_this_one,
 };

@@ -315,6 +315,7 @@ impl Expectation {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_config::ExchangeConfiguration as _;
     use launcher::LocalPlan;
     use std::path::Path;
 

@@ -5,6 +5,7 @@ use super::rounds::Rounds;
 use super::small_disk::copy_directory;
 use anyhow::{Context, ensure};
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::metrics;
 use node::NodeEntry;
 use std::fs;
@@ -142,7 +143,7 @@ impl Rounds<'_> {
         let act = ["--by", "chaos", "--why", "an upgrade", "--yes"];
         let order = |words: &[&str]| self.cluster.console(&[words, &act].concat());
         order(&["rules", &exchange_schema::KNOWN_RULES.to_string()])?;
-        let names = self.cluster.configuration().engine.names;
+        let names = self.cluster.configuration().venue().engine.names;
         order(&["raise-limit", "names", &(2 * names).to_string()])?;
         let limits = self.cluster.console(&["limits"])?;
         ensure!(limits.contains(&(2 * names).to_string()), "lockstep limits says: {limits}");
@@ -160,7 +161,7 @@ impl Rounds<'_> {
             }
             Ok(())
         })?;
-        let names = self.cluster.configuration().engine.names;
+        let names = self.cluster.configuration().venue().engine.names;
         self.cluster.start_duplicate(&target.name, &config)?;
         self.wait("the engine with another limit to continue with that of the exchange", |rounds| {
             let board = rounds.cluster.board();

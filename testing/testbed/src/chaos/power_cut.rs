@@ -15,6 +15,7 @@ use crate::load::{Files, Pace, Plan, RunLength, plan_for_cluster};
 use anyhow::{Context, ensure};
 use checker::{Promise, Verdict};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::configuration::Durability;
 use node::{Clock, Configuration, Shutdown};
@@ -158,7 +159,7 @@ impl PowerCuts {
             poll(&mut cluster, &mut load)?;
             Ok(load.newest_executed() > undone)
         })?;
-        let sessions = configuration.sessions.len();
+        let sessions = configuration.venue().sessions.len();
         let missing = |cluster: &LocalCluster| {
             health::missing(configuration, cluster.board(), &EndedProcesses::new(), sessions, clock.now())
         };

@@ -9,6 +9,7 @@ use super::target::TestCluster;
 use anyhow::{Context, ensure};
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use node::{Clock, Configuration, Shutdown};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -57,15 +58,15 @@ impl Settings {
     /// Repeats the faults so many times on this cluster, with the load of all its sessions. The first guest uses the binary protocol.
     #[must_use]
     pub fn new(configuration: &Configuration, faults: Vec<Fault>, times: u64) -> Self {
-        let guest = configuration.sessions.iter().position(|session| session.comp_id == "GUEST1");
+        let guest = configuration.venue().sessions.iter().position(|session| session.comp_id == "GUEST1");
         Self {
             faults,
             times,
             seed: 1,
             failover: configuration.timing.failover,
             patience: Nanos(30 * Nanos::SECOND.0),
-            sessions: guest.unwrap_or(configuration.sessions.len()),
-            binary_client: guest.map(|at| configuration.sessions[at].comp_id.clone()),
+            sessions: guest.unwrap_or(configuration.venue().sessions.len()),
+            binary_client: guest.map(|at| configuration.venue().sessions[at].comp_id.clone()),
             earlier_records: Vec::new(),
             pause: (Nanos::from_millis(300), Nanos::from_millis(1_500)),
             outage: (Nanos::from_millis(50), Nanos::from_millis(300)),

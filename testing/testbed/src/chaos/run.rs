@@ -11,6 +11,7 @@ use crate::cluster::{checker_inputs, lab_secrets};
 use crate::load::{self, Files, Pace, Plan, Progress, Report, RunLength, fix_addresses};
 use anyhow::{Context, anyhow};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalPlan;
 use node::{Configuration, Shutdown, ThreadConfig};
 use std::io::Write;
@@ -94,6 +95,7 @@ pub fn run(
 fn load_plan(configuration: &Configuration, settings: &Settings, rate: u64, directory: &Path) -> Plan {
     let gateways = fix_addresses(configuration);
     let clients = configuration
+        .venue()
         .sessions
         .iter()
         .take(settings.sessions)

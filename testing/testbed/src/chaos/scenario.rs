@@ -333,6 +333,7 @@ fn draw_injection(rng: &mut impl Rng, capabilities: Capabilities) -> Injection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_config::ExchangeConfiguration as _;
     use launcher::{LocalPlan, Shape};
     use std::path::Path;
 

@@ -2,6 +2,7 @@
 //! `lockstep lab-plan`.
 
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, Transport};
 use node::{Configuration, FoundingOrder};
 use std::io::Write;
@@ -190,7 +191,7 @@ mod tests {
         }
         assert_eq!(after.network.ttl, 1);
         assert_eq!(after.streams.sequenced, before.streams.sequenced);
-        assert_eq!(after.sessions.len(), before.sessions.len());
+        assert_eq!(after.venue().sessions.len(), before.venue().sessions.len());
     }
 
     #[test]

@@ -6,6 +6,7 @@ pub mod other_site;
 
 use checker::{Inputs, Logger, Sessions};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use std::path::PathBuf;
 
@@ -18,6 +19,6 @@ pub fn checker_inputs(configuration: &Configuration, clients: Vec<PathBuf>) -> I
         .map(|node| Logger { name: node.name.clone(), node: Some(node.id), ..logger(node) })
         .collect();
     let sessions: Sessions =
-        configuration.sessions.iter().map(|session| (session.comp_id.clone(), session.id)).collect();
+        configuration.venue().sessions.iter().map(|session| (session.comp_id.clone(), session.id)).collect();
     Inputs { clients, loggers, engines: Vec::new(), sessions: Some(sessions) }
 }

@@ -11,6 +11,7 @@ use crate::load::command::FlowArgs;
 use crate::load::{Files, Plan};
 use anyhow::Context;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
 use outage::Outage;

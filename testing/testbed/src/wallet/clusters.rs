@@ -4,6 +4,7 @@ use super::STARTING_CENTS;
 use super::coordinators::add_key;
 use anyhow::Context;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Clock, Configuration, Shutdown};
 use std::net::SocketAddrV4;
@@ -69,8 +70,8 @@ impl Wallets {
         let configurations = || clusters.iter().map(LocalCluster::configuration);
         let address = |cluster: &Configuration| cluster.nodes_of(Role::Web).find_map(|node| node.api);
         let treasury = |cluster: &Configuration| {
-            let session = cluster.sessions.iter().find(|session| session.comp_id == "WEB1")?;
-            Some(cluster.account_of(session)?.to_string())
+            let session = cluster.venue().sessions.iter().find(|session| session.comp_id == "WEB1")?;
+            Some(cluster.venue().account_of(session)?.to_string())
         };
         Ok(Self {
             clock: clusters.first().context("there is a cluster")?.clock(),

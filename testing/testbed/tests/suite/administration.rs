@@ -90,7 +90,7 @@ impl Venue {
 
     pub(crate) fn operator(&self, web: usize, token: &str) -> HttpClient {
         let configuration = self.0.cluster.configuration();
-        let address = configuration.extensions.admin[&configuration.node(&format!("web-{web}")).unwrap().id];
+        let address = configuration.node(&format!("web-{web}")).unwrap().listeners.admin.unwrap();
         let operator =
             HttpClient { address: address.to_string().parse().unwrap(), token: Some(token.to_owned()) };
         self.wait_until("the web node has the instruments", || {

@@ -5,6 +5,7 @@ use crate::support;
 use crate::support::Cluster;
 use crate::support::PATIENCE;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::LocalPlan;
 use node::{Configuration, Shutdown};
@@ -62,7 +63,7 @@ fn the_state_at_a_time_is_the_same_from_the_loggers_from_a_snapshot_and_from_the
 
     let asked = at(&[&moment, "--config", config, "--json"]);
     assert_eq!(asked["stamped"], Value::from(moment.clone()));
-    assert_eq!(asked["accounts"].as_array().unwrap().len(), configuration.accounts.len());
+    assert_eq!(asked["accounts"].as_array().unwrap().len(), configuration.venue().accounts.len());
     assert!(
         asked["books"].as_array().unwrap().iter().any(|book| !book["bids"].as_array().unwrap().is_empty())
     );

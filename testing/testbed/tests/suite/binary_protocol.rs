@@ -4,6 +4,7 @@ use crate::passwords::credential;
 use crate::support::wallet::{self, TREASURY};
 use crate::support::{Cluster, binaries};
 use crate::tls::Authority;
+use exchange_config::ExchangeConfiguration as _;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};

@@ -2,6 +2,7 @@
 
 use crate::support::client::{Client, value};
 use crate::support::{Cluster, binaries};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Clock, Configuration, Shutdown};
 use std::time::Duration;

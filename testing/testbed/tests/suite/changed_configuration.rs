@@ -3,6 +3,7 @@
 use crate::support;
 use crate::support::client::{Client, value};
 use crate::support::{Cluster, binaries};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::path::Path;

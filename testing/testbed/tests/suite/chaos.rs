@@ -5,6 +5,7 @@
 use crate::support::PATIENCE;
 use crate::support::binaries;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape};
 use node::{Configuration, Shutdown};
 use std::sync::{Mutex, PoisonError};

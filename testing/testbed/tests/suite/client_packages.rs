@@ -85,7 +85,7 @@ pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
     let configuration = cluster.cluster.configuration();
     let webs = ["web-1", "web-2"].map(|name| configuration.node(name).unwrap());
     let instruct = |web: usize, path: &str, mut body: Value| {
-        let address = configuration.extensions.admin[&webs[web].id].to_string().parse().unwrap();
+        let address = webs[web].listeners.admin.unwrap().to_string().parse().unwrap();
         let operator = HttpClient { address, token: Some("test".to_owned()) };
         wait::until("the web node listens", || std::net::TcpStream::connect(address).is_ok());
         body["reason"] = json!("test");
@@ -122,7 +122,7 @@ pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
 /// The address of the first web node's administration API.
 fn admin_address(cluster: &Cluster) -> String {
     let configuration = cluster.cluster.configuration();
-    format!("http://{}", configuration.extensions.admin[&configuration.node("web-1").unwrap().id])
+    format!("http://{}", configuration.node("web-1").unwrap().listeners.admin.unwrap())
 }
 
 /// The process that is killed in each round: a web node, or else the leading sequencer.

@@ -5,7 +5,8 @@
 use crate::support::{self, Cluster, binaries};
 use crate::tls::Authority;
 use client::{Client, Config, Error, Gateways};
-use gateway::credentials::{HashingCost, line};
+use exchange_config::ExchangeConfiguration as _;
+use exchange_frontend::credentials::{HashingCost, line};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::io::{ErrorKind, Read};

@@ -6,6 +6,7 @@ use crate::support;
 use crate::support::PATIENCE;
 use checker::{Inputs, Logger};
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::io::{BufRead, BufReader};

@@ -10,6 +10,7 @@ use crate::support::binaries;
 use crate::support::client::Client;
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::process::{Command, Output};

@@ -2,6 +2,7 @@
 
 use crate::support::PATIENCE;
 use crate::support::binaries;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalPlan;
 use node::{Clock, Configuration};
 use rustix::process::{Pid, Signal, kill_process};

@@ -3,6 +3,7 @@
 use crate::support::client::Client;
 use crate::support::hosts::text_of;
 use crate::support::{Cluster, lockstep};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, Shape, metrics};
 use node::Configuration;
 use rustix::process::{Pid, Signal, kill_process};
@@ -137,5 +138,5 @@ fn a_limit_that_does_not_fit_the_memory_of_an_engine_is_not_raised() {
     };
     let refused = raise("8000000").unwrap_err();
     assert!(refused.contains("give the host more memory"), "{refused}");
-    raise(&(host.configuration.engine.resting_orders + 1_000).to_string()).unwrap();
+    raise(&(host.configuration.venue().engine.resting_orders + 1_000).to_string()).unwrap();
 }

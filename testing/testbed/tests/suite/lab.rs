@@ -3,6 +3,7 @@
 //! The tests need root and a kernel with network namespaces; without them they are skipped.
 
 use crate::support;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

@@ -5,6 +5,7 @@
 
 use crate::support;
 use crate::support::web::HttpClient;
+use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;

@@ -8,6 +8,7 @@ use crate::support::PATIENCE;
 use crate::support::market::{FeedKind, FeedListener, fetch_state};
 use bus::mold::Packet;
 use bus::{DatagramSocket, SocketOptions};
+use exchange_config::ExchangeConfiguration as _;
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, NodeEntry, Shutdown};

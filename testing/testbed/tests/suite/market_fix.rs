@@ -5,7 +5,8 @@ use crate::support::client::{Client, value};
 use crate::support::web::HttpClient;
 use crate::support::{self, binaries};
 use crate::tls::Authority;
-use gateway::credentials::{HashingCost, line};
+use exchange_config::ExchangeConfiguration as _;
+use exchange_frontend::credentials::{HashingCost, line};
 use launcher::{LocalCluster, LocalPlan, Ports};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::json;
@@ -260,7 +261,14 @@ fn a_created_session_logs_on_with_its_newest_password_also_after_a_restart_of_th
     let (directory, plan) = (tempfile::tempdir().unwrap(), LocalPlan { webs: 1, admin: true, ..plan("") });
     let (mut cluster, address) = start(&plan, directory.path(), "market_fix", "");
     let configuration = cluster.configuration().clone();
-    let admin = configuration.extensions.admin.values().next().unwrap().to_string().parse().unwrap();
+    let admin = configuration
+        .nodes
+        .iter()
+        .find_map(|node| node.listeners.admin)
+        .unwrap()
+        .to_string()
+        .parse()
+        .unwrap();
     let operator = HttpClient { address: admin, token: Some("anna".to_owned()) };
     let set_password = || {
         let mut secret = None;

@@ -2,6 +2,7 @@
 
 use crate::support::market::{FeedKind, FeedListener};
 use bus::{DatagramSocket, SocketOptions, StreamKind};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalPlan;
 use node::process::StopOnDrop;
 use node::{Clock, Configuration, NodeEntry, Shutdown};

@@ -7,6 +7,7 @@ use crate::support::binaries;
 use crate::support::client::Client;
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalCluster;
 use node::configuration::Durability;
 use node::{Configuration, Shutdown};

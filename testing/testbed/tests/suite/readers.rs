@@ -6,6 +6,7 @@ use crate::support::web::{HttpClient, Response, WebSocketClient};
 use crate::web_api::{buy, code};
 use crate::web_bots::{list, next_message};
 use crate::webhooks::{Receiver, SECRET};
+use exchange_config::ExchangeConfiguration as _;
 use node::Clock;
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
@@ -70,8 +71,14 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
         1,
         &format!("{NO_RATE_LIMITS}webhooks = \"webhooks.toml\"\n[archive]\npostings = \"7d\"\n"),
     );
-    let owner =
-        hosts.configuration.sessions.iter().find(|session| session.comp_id == "WEB1").unwrap().participant;
+    let owner = hosts
+        .configuration
+        .venue()
+        .sessions
+        .iter()
+        .find(|session| session.comp_id == "WEB1")
+        .unwrap()
+        .participant;
     let webhook = format!(
         "[books]\nparticipant = {owner}\nurl = \"http://{address}/\"\nsecrets = [\"{SECRET}\"]\nloopback = true\n"
     );

@@ -3,6 +3,7 @@
 
 use crate::support::PATIENCE;
 use crate::support::binaries;
+use exchange_config::ExchangeConfiguration as _;
 use journal::{Expected, ScannedRecord};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};

@@ -8,6 +8,7 @@ use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
 use cluster::text::Utc;
+use exchange_config::ExchangeConfiguration as _;
 use follower::{EventPosition, Follower, View};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, NodeEntry, Shutdown};

@@ -3,6 +3,7 @@
 
 use crate::manual::Page;
 use crate::support;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use std::path::Path;

@@ -5,6 +5,7 @@ use crate::support::PATIENCE;
 use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::path::PathBuf;

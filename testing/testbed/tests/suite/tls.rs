@@ -3,6 +3,7 @@
 use crate::support::binaries;
 use crate::support::client::{Client, value};
 use crate::support::web::HttpClient;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};

@@ -4,6 +4,7 @@ use crate::support;
 use crate::support::wallet::{TREASURY, WalletKey, start, terms};
 use crate::support::web::HttpClient;
 use crate::web_bots::with;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};

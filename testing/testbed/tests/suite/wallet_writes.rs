@@ -4,6 +4,7 @@
 use crate::manual::Page;
 use crate::support;
 use crate::support::web::{HttpClient, Response};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};

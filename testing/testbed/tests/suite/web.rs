@@ -4,6 +4,7 @@ use crate::support::Cluster;
 use crate::support::client::{Client, value};
 use crate::support::web::{HttpClient, WebSocketClient};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalPlan, token_of};
 use node::process::StopOnDrop;
@@ -170,8 +171,9 @@ fn result_text(configuration: &Configuration, traders: [&str; 2]) -> String {
     let mut reading = EventReader(ExchangeState::new(&market::Limits::default()));
     while follower.receive(&mut reading).unwrap() != Received::Quiet {}
     let world = reading.0;
-    let number =
-        |comp_id: &str| configuration.sessions.iter().find(|session| session.comp_id == comp_id).unwrap().id;
+    let number = |comp_id: &str| {
+        configuration.venue().sessions.iter().find(|session| session.comp_id == comp_id).unwrap().id
+    };
     let traders = traders.map(number);
     let who = |session: SessionId| traders.iter().position(|trader| *trader == session).unwrap();
     let mut result = String::new();

@@ -4,6 +4,7 @@ use crate::support::Cluster;
 use crate::support::monitoring::{has_metrics, metric};
 use crate::support::web::{HttpClient, Response, WebSocketClient};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, token_of};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
@@ -327,7 +328,7 @@ fn requests_are_counted_and_logged_without_their_secrets() {
     let missing = get(&client, "/v1/order/4711?hunter2", ("X-Request-Id", "shop-1"));
     assert_eq!(missing.header("x-request-id"), Some("shop-1"));
     let lost = get(&client, "/hunter2", ("traceparent", PARENT));
-    let address = configuration.extensions.admin[&web.id].to_string().parse().unwrap();
+    let address = web.listeners.admin.unwrap().to_string().parse().unwrap();
     get(&HttpClient { address, token: None }, "/admin/v1/openapi.json", ("X-Request-Id", "staff-1"));
 
     for (listener, route, status) in [

@@ -4,6 +4,7 @@ use crate::support::web::{HttpClient, WebSocketClient};
 use crate::support::{Cluster, binaries};
 use crate::web_api::{Exchange, buy, code, exchange, order_id};
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::Configuration;

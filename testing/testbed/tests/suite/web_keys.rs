@@ -4,6 +4,7 @@ use crate::support::web::{HttpClient, WebSocketClient};
 use crate::support::{Cluster, binaries};
 use crate::web_api::{buy, code};
 use crate::web_bots::{list, operate, place};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};

@@ -32,7 +32,7 @@ fn seconds_ahead(hosts: &Hosts, host: usize, name: &str) -> i64 {
 /// longer than the default `max_order_age`.
 fn check_that_only_old_orders_expire(hosts: &Hosts, host: usize, name: &str) {
     let mut client = hosts.client(host);
-    let pause = hosts.configuration.extensions.max_order_age.saturating_add(Nanos::SECOND);
+    let pause = hosts.configuration.timing.max_order_age.saturating_add(Nanos::SECOND);
     // The gateway itself may reject an order just after the pause, so there are several attempts.
     let has_expired = (0..10).any(|attempt| {
         client.order_until(&format!("{name}-fresh-{attempt}-"), |report| report.contains("|150=0|"));

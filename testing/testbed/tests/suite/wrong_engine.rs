@@ -10,6 +10,7 @@ use crate::support::client::{Client, value};
 use cluster::EngineMode::{self, Hot};
 use cluster::status::Detail;
 use cluster::{Disputes, DivergencePoint, Role};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use rustix::process::Signal;
@@ -66,7 +67,7 @@ impl DivergenceTest {
     /// Sends some orders of the other clients, each of which is answered. Returns the directory of their records.
     fn trade(&self, directory: &Path, name: &str) -> PathBuf {
         let gateways = fix_addresses(&self.configuration);
-        let sessions = self.configuration.sessions.iter().map(|session| session.comp_id.clone());
+        let sessions = self.configuration.venue().sessions.iter().map(|session| session.comp_id.clone());
         let directory = directory.join(name);
         std::fs::create_dir(&directory).unwrap();
         let files = Files::in_directory(&directory);

@@ -152,7 +152,7 @@ impl ClientSessions {
                 fix::Output::Application(message) => {
                     fix.last_request = message.seq().unwrap_or(u64::MAX);
                     message.msg_type().clone_into(&mut fix.last_type);
-                    let calendar = self.config.cluster.as_ref().and_then(|cluster| cluster.calendar.as_ref());
+                    let calendar = self.config.venue.as_ref().and_then(|venue| venue.calendar.as_ref());
                     let request = requests::read(
                         &message,
                         session,

@@ -14,6 +14,7 @@ mod verdict;
 use super::{from_seconds, micros, temporary_directory};
 use crate::load::{self, Pace, Plan, Report, RunLength, plan_for_cluster};
 use anyhow::{Context, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};

@@ -5,6 +5,7 @@ use super::customer::Customer;
 use crate::bench::venue::{PATIENCE, wait_until};
 use crate::clients::web::WebSocketListeners;
 use anyhow::{anyhow, bail, ensure};
+use exchange_config::ExchangeConfiguration as _;
 use node::{Clock, Configuration};
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -69,7 +70,7 @@ impl BusyCustomer<'_> {
     fn repeat_steps(&self, number: usize, progress: &Progress) -> anyhow::Result<()> {
         let (clock, steps) = (self.clock, &self.case.steps);
         let mut connection = self.customer.connect(number)?;
-        let interval = Nanos::SECOND.0 / u64::from(self.configuration.extensions.max_customer_rate);
+        let interval = Nanos::SECOND.0 / u64::from(self.configuration.venue().web.max_customer_rate);
         // The connections take turns.
         let mut due = clock.now().saturating_add(Nanos(interval * steps[0].cost * number as u64));
         'round: while !progress.is_over() {
@@ -102,13 +103,13 @@ impl BusyCustomer<'_> {
     /// Returns the connections, what each of them repeats, and the rate of all together.
     fn open_sockets(&self, messages: &Messages) -> anyhow::Result<(WebSocketListeners, Vec<String>, u32)> {
         let (text, count, rate) = match messages {
-            Messages::Subscription(text) => (text, self.sockets, self.configuration.web.max_rate),
-            Messages::Order(text) => (text, CONNECTIONS, self.configuration.extensions.max_customer_rate),
+            Messages::Subscription(text) => (text, self.sockets, self.configuration.venue().web.max_rate),
+            Messages::Order(text) => (text, CONNECTIONS, self.configuration.venue().web.max_customer_rate),
         };
         let texts: Vec<_> = (0..count).map(|number| self.customer.fill_in(text, number)).collect();
         // Each connection is a request of the address.
         let (began, interval) =
-            (self.clock.now(), Nanos::SECOND.0 / u64::from(self.configuration.web.max_rate));
+            (self.clock.now(), Nanos::SECOND.0 / u64::from(self.configuration.venue().web.max_rate));
         let paced = (0..).zip(&texts).map(|(number, text)| {
             wait_until(self.clock, began.saturating_add(Nanos(number * interval)), || false);
             text.clone()

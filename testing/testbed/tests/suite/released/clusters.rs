@@ -25,6 +25,9 @@ pub(super) fn upgrade(installation: &mut Installation, facts: &Facts) {
     if !SAMPLES_AT_THE_FLOOR.contains(&installation.sample.as_str()) {
         await_refusals(installation, facts);
     }
+    if let (true, Some(Upgraded::Exchange(exchange))) = (is_watched, &facts.upgraded) {
+        check_web_node_below_floor(installation, exchange);
+    }
     activate(installation, facts);
     if is_watched {
         await_reminder(installation, false);
@@ -150,6 +153,25 @@ fn start_other_site(installation: &mut Installation) {
         );
         installation.start("other-site", &line);
     }
+}
+
+/// Before the activation, the web node answers reads, and tells writers what is missing.
+fn check_web_node_below_floor(installation: &mut Installation, exchange: &Exchange) {
+    let settings = installation.settings("cluster.toml");
+    let address = settings["node"].as_array().unwrap().iter().find_map(|node| address_in(node.get("api")?));
+    let (address, token) = (address.unwrap(), &exchange.tokens["trader"]);
+    let client = HttpClient { address, token: Some(token.clone()) };
+    installation.eventually("the web node's answers below the floor", |_| {
+        let ask =
+            |method, path| client.try_request(method, path, None, "").map_err(|error| error.to_string());
+        let (read, write) = (ask("GET", "/v1/order")?, ask("DELETE", "/v1/order")?);
+        let mut socket = crate::support::web::WebSocketClient::open(address);
+        socket.send(&json!({"request": "1", "token": token, "cancelAll": {}}));
+        let message = socket.receive();
+        let names_remedy = |answer: &Value| answer.to_string().contains("`lockstep rules ");
+        let is_refused = write.status == 503 && names_remedy(&write.body) && names_remedy(&message);
+        if read.status == 200 && is_refused { Ok(()) } else { Err(format!("{read:?}, {write:?}, {message}")) }
+    });
 }
 
 fn ask_exchange(installation: &mut Installation, exchange: &Exchange) {

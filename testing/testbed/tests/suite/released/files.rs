@@ -3,7 +3,9 @@
 use super::facts::{Facts, LogEnd, SnapshotFormat, compare, compare_state};
 use super::installation::Installation;
 use archive::{SnapshotHead, SnapshotReader, SnapshotStore};
-use engine_state::{limits_of, snapshot_file};
+use engine_state::snapshots;
+use exchange_config::ExchangeConfiguration as _;
+use exchange_state::limits_of;
 use node::Configuration;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +76,10 @@ pub(super) fn replay_reaches(installation: &Installation, head: &SnapshotHead) -
 fn load(installation: &Installation, file: &Path) -> Result<(), String> {
     let configuration = Configuration::load(&installation.path("cluster.toml")).unwrap();
     let snapshot = SnapshotReader::open(File::open(file).unwrap()).unwrap();
-    let loaded = snapshot_file::read(snapshot, limits_of(&configuration), configuration.cluster_id());
+    let loaded = snapshots::read::<exchange::Exchange>(
+        snapshot,
+        &limits_of(&configuration),
+        configuration.cluster_id(),
+    );
     loaded.map(drop).map_err(|error| error.to_string())
 }

@@ -2,6 +2,7 @@
 
 use super::client::{Client, value};
 use super::lockstep;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, Shape, metrics};
 use node::{Configuration, FoundingOrder};
 use rustix::process::{Pid, Signal, kill_process};

@@ -12,6 +12,7 @@ pub(crate) mod monitoring;
 pub(crate) mod wallet;
 pub(crate) mod web;
 
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::net::SocketAddrV4;

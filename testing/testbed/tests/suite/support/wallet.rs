@@ -2,6 +2,7 @@
 
 use super::web::{HttpClient, Response};
 use super::{Cluster, binaries};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Messages that clients receive.
 
 use super::LedgerAnswer;
-use crate::trading::ClientReport;
+use crate::ClientReport;
 use fix::{Message, tags};
 use wire::SessionId;
 
@@ -54,7 +54,9 @@ impl ClientMessage {
                 }
             }
             // The gateway refuses without the exchange, so the history does not have it.
-            b"9" if text(tags::TEXT) == gateway::HALTED_TEXT => Self::Refused(text(tags::CL_ORD_ID)),
+            b"9" if text(tags::TEXT) == exchange_frontend::HALTED_TEXT => {
+                Self::Refused(text(tags::CL_ORD_ID))
+            }
             b"9" => Self::Report(ClientReport {
                 session,
                 exec_id: String::new(),

@@ -418,9 +418,9 @@ impl<W: Workload> Simulation<W> {
 }
 
 #[cfg(lockstep_planted)]
-fn make_diverge(node: &mut EngineNode<Simulated, impl engine::app::Machine>) {
-    node.matcher.misread_orders(engine::app::Misreading::All);
+fn make_diverge(node: &mut EngineNode<Simulated, impl app::Machine>) {
+    node.matcher.misread_orders(app::Misreading::All);
 }
 
 #[cfg(not(lockstep_planted))]
-fn make_diverge(_: &mut EngineNode<Simulated, impl engine::app::Machine>) {}
+fn make_diverge(_: &mut EngineNode<Simulated, impl app::Machine>) {}

@@ -35,7 +35,7 @@ use std::sync::Arc;
 use wire::{Epoch, Nanos, NodeId, Outbound, Position, Seq};
 
 /// The most threads of one process.
-pub(crate) const THREADS: usize = 2;
+pub const THREADS: usize = 2;
 /// A thread that always finds work lets others run after so many cycles.
 const CYCLES: usize = 4;
 /// The shortest time between two runs of a thread.
@@ -136,7 +136,8 @@ pub(crate) struct SimHost<W: Workload> {
 
 /// One run. The same plan makes the same run.
 pub struct Simulation<W: Workload> {
-    pub(crate) plan: Plan,
+    /// What the seed has decided.
+    pub plan: Plan,
     /// See [`Simulation::set_founders`].
     founders: usize,
     pub(crate) configuration: Rc<Configuration>,
@@ -144,8 +145,10 @@ pub struct Simulation<W: Workload> {
     pub(crate) raft: SharedRaft,
     pub(crate) hosts: Vec<SimHost<W>>,
     pub(crate) disks: Vec<Option<Disk>>,
-    pub(crate) checker: HistoryChecker<W>,
-    pub(crate) clients: W,
+    /// The committed history.
+    pub checker: HistoryChecker<W>,
+    /// The application's clients.
+    pub clients: W,
     pub(crate) connections: BTreeMap<Connection, ClientConnection>,
     pub(crate) random: Random,
     /// Decides everything about snapshots, so that they do not shift other choices.
@@ -186,6 +189,12 @@ fn is_founder(configuration: &node::Configuration, founders: usize, name: &str) 
 }
 
 impl<W: Workload> Simulation<W> {
+    /// The number of hosts, one for each node.
+    #[must_use]
+    pub fn host_count(&self) -> usize {
+        self.hosts.len()
+    }
+
     /// The run of a plan, before its first event.
     #[must_use]
     pub fn with(mut plan: Plan, clients: impl FnOnce(&Plan, usize, &mut Random) -> W) -> Self {
@@ -378,7 +387,7 @@ impl<W: Workload> Simulation<W> {
 
     /// Gives a cycle to the nodes that another node of their process has woken.
     fn run_woken_nodes(&mut self) {
-        if !self.configuration.extensions.local_events {
+        if !self.configuration.local_events {
             return;
         }
         for at in 0..self.hosts.len() {

@@ -11,7 +11,7 @@ use crate::process::Process;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
 use crate::workload::Workload;
-use archive::{EventId, Evidence, LoggerAnswer, Survey};
+use archive::{EventId, Evidence, Survey};
 use cluster::Role;
 use gateway::Frontend;
 use node::Configuration;
@@ -80,8 +80,9 @@ impl SimFollower {
     }
 
     /// The time as of which the follower claims to be current, if that is within `bound`.
-    fn current_as_of(&self, now: Nanos, bound: Nanos) -> Option<Nanos> {
-        let as_of = self.survey.current_as_of(now)?.min(self.complete_at?);
+    fn current_as_of(&self, now: Nanos, bound: Nanos, asks_loggers: bool) -> Option<Nanos> {
+        let confirmed_at = if asks_loggers { self.survey.current_as_of()? } else { now };
+        let as_of = confirmed_at.min(self.complete_at?);
         (now.since(as_of) <= bound).then_some(as_of)
     }
 }
@@ -149,34 +150,36 @@ impl<W: Workload> Simulation<W> {
     }
 
     fn ask_loggers(&mut self, follower: &mut SimFollower) {
+        if !self.plan.followers_ask_loggers {
+            return;
+        }
         for logger in self.loggers() {
             let (is_reached, address, now) =
                 (self.reaches(follower, logger), self.address_of(logger), self.now);
             let host = &mut self.hosts[logger];
             let Some(Process::Logger(node)) = host.process.as_mut().filter(|_| is_reached) else { continue };
-            let answer = match self.plan.loggers_tell_state {
-                true => LoggerAnswer::State(Box::new(node.state_for_followers(host.clock.read(now)))),
-                false => LoggerAnswer::EarlierRelease,
-            };
+            let answer = node.state_for_followers(host.clock.read(now));
             follower.survey.handle_answer(now, address, now, answer);
         }
     }
 
     /// Applies the events of an admitted logger. Returns false on proof that the follower has another history.
     fn read_events(&self, follower: &mut SimFollower) -> bool {
-        let (now, loggers) = (self.now, self.loggers());
+        let (now, loggers, asks) = (self.now, self.loggers(), self.plan.followers_ask_loggers);
         let sends = |follower: &SimFollower, logger: usize| {
             self.reaches(follower, logger)
                 && matches!(&self.hosts[logger].process, Some(Process::Logger(node)) if node.event_epoch().is_some())
         };
         follower.source = follower.source.filter(|(logger, epoch)| {
-            sends(follower, *logger) && follower.survey.keeps(now, self.address_of(*logger), *epoch)
+            sends(follower, *logger)
+                && (!asks || follower.survey.keeps(now, self.address_of(*logger), *epoch))
         });
         for _ in 0..loggers.len() {
             if follower.source.is_none() {
                 follower.attempts += 1;
                 let logger = loggers[follower.attempts % loggers.len()];
-                let admitted = follower.survey.admit(now, self.address_of(logger));
+                let admitted =
+                    if asks { follower.survey.admit(now, self.address_of(logger)) } else { Ok(Epoch(0)) };
                 if matches!(admitted, Err(archive::Objection::Outdated(_))) {
                     trace::count("follower passed over an outdated logger");
                 }
@@ -209,7 +212,7 @@ impl<W: Workload> Simulation<W> {
     }
 
     fn check_follower(&self, nth: usize, follower: &SimFollower, bound: Nanos) -> Verdict {
-        let Some(as_of) = follower.current_as_of(self.now, bound) else {
+        let Some(as_of) = follower.current_as_of(self.now, bound, self.plan.followers_ask_loggers) else {
             trace::count("follower not current");
             return Ok(());
         };
@@ -240,7 +243,9 @@ impl<W: Workload> Simulation<W> {
     pub(crate) fn follower_behind(&self) -> Option<String> {
         let is_behind = |follower: &SimFollower| {
             let EventId { number, cause } = follower.applied;
-            follower.current_as_of(self.now, bound(&self.configuration)).is_none()
+            follower
+                .current_as_of(self.now, bound(&self.configuration), self.plan.followers_ask_loggers)
+                .is_none()
                 || !self.checker.has_all(number.0)
                 || self.checker.position_at(cause.seq) != Some(cause)
         };

@@ -2,8 +2,8 @@
 
 use crate::history::{HistoryChecker, Verdict};
 use crate::simulation::Simulation;
+use app::{Agenda, Divergence, Machine, NoAgenda, Replica};
 use cluster::AdminCommand;
-use engine::app::{Agenda, Divergence, Machine, NoAgenda, Replica};
 use gateway::Frontend;
 use node::{Configuration, NodeEntry};
 use std::fmt::Debug;

@@ -1,7 +1,7 @@
 //! The requests that clients make.
 
 use super::{Client, POISON, PendingRequest, Resting, further_accounts, local_time};
-use crate::trading::contracts::CONTRACTS;
+use crate::contracts::CONTRACTS;
 use wire::Nanos;
 
 impl Client {

@@ -2,12 +2,13 @@
 //! change gateways. They never ask and never repeat a request, so each outcome has to reach them by itself.
 
 use super::{ClientAction, Connection, local_time, new_session};
-use crate::history::{Verdict, Violation, broken};
-use crate::plan::Plan;
-use crate::random::Random;
-use crate::trace;
-use crate::trading::HistoryChecker;
+use crate::HistoryChecker;
+use crate::reports::ReportHistory as _;
 use fix::{DisconnectReason, FieldTable, MemoryOutbox, Message, Output, Scan, Session, tags};
+use simulator::history::{Verdict, Violation, broken};
+use simulator::plan::Plan;
+use simulator::random::Random;
+use simulator::trace;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::quotes::{QuoteAnswer, QuoteStatus};
 use wire::{AttachmentKind, Event, EventData, InstrumentId, Nanos, SessionId};

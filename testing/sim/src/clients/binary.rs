@@ -3,16 +3,19 @@
 
 use super::makers::executed_id;
 use super::{ClientAction, Connection};
-use crate::history::{Verdict, broken};
-use crate::plan::Plan;
-use crate::random::Random;
-use crate::trace;
-use crate::trading::contracts::CONTRACTS;
-use crate::trading::{ClientReport, HistoryChecker};
+use crate::contracts::CONTRACTS;
+use crate::contracts::ContractHistory as _;
+use crate::reports::ReportHistory as _;
+use crate::{ClientReport, HistoryChecker};
 use client::{
     Answer, AttributeValue, AttributedOrder, CancelOrder, Config, Error, ExecutionKind, ExecutionReport,
     MassQuote, NewOrder, Operation, OperationResult, OrderTerms, Outcome, Output, Quote, Report, Session,
 };
+use exchange_config::ExchangeConfiguration as _;
+use simulator::history::{Verdict, broken};
+use simulator::plan::Plan;
+use simulator::random::Random;
+use simulator::trace;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use wire::event::compact::CompactTransfers;
@@ -34,7 +37,7 @@ pub(crate) const TOKEN: &[u8] = b"binary";
 pub(crate) fn acts_for_key(plan: &Plan) -> bool {
     plan.seed % 2 == 1
         && !plan.has_makers
-        && plan.configuration.sessions.iter().any(|session| session.comp_id == COMP_ID)
+        && plan.configuration.venue().sessions.iter().any(|session| session.comp_id == COMP_ID)
 }
 
 const SESSION: SessionId = SessionId(NUMBER);

@@ -4,9 +4,9 @@
 
 use crate::disk::{Disk, StoredLog};
 use crate::workload::Workload;
+use app::{Machine, Replica};
 use cluster::Closure;
 use commit::CommitChecker;
-use engine::app::{Machine, Replica};
 use node::Configuration;
 use node::configuration::Durability;
 use std::collections::BTreeMap;
@@ -119,7 +119,7 @@ impl<W: Workload> HistoryChecker<W> {
     }
 
     /// Whether a diverged engine has published an event of this number.
-    pub(crate) fn is_excused(&self, number: u64) -> bool {
+    pub fn is_excused(&self, number: u64) -> bool {
         self.excused.iter().any(|(first, next)| (*first..*next).contains(&number))
     }
 
@@ -179,12 +179,12 @@ impl<W: Workload> HistoryChecker<W> {
     }
 
     /// The events of the history.
-    pub(crate) fn all_events(&self) -> &[Box<[u8]>] {
+    pub fn all_events(&self) -> &[Box<[u8]>] {
         &self.events
     }
 
     /// Whether history was lost that had been committed.
-    pub(crate) fn is_after_loss(&self) -> bool {
+    pub fn is_after_loss(&self) -> bool {
         self.is_after_loss
     }
 

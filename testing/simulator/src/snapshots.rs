@@ -1,8 +1,8 @@
 //! Snapshot files on a host's disk. They outlive processes, and can be damaged.
 
 use crate::random::Random;
+use app::{Machine, Replica};
 use archive::{SnapshotFault, SnapshotHead, SnapshotReader};
-use engine::app::{Machine, Replica};
 use engine::snapshot::snapshots;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -83,8 +83,8 @@ pub fn read<M: Machine>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::EventSink;
-    use engine::{Exchange, Limits};
+    use app::EventSink;
+    use exchange::{Exchange, Limits};
     use std::io::Cursor;
 
     fn file() -> Rc<[u8]> {

@@ -2,11 +2,11 @@
 //! operator must make progress.
 
 use super::{Client, Clients, RequestOutcome};
-use crate::history::{Verdict, broken};
-use crate::trace;
-use crate::trading::Simulation;
-use crate::workload::Workload;
+use crate::{ExchangeRun as _, Simulation};
 use cluster::OperatorRequest;
+use simulator::history::{Verdict, broken};
+use simulator::trace;
+use simulator::workload::Workload;
 use wire::operators::OperatorAction;
 use wire::{Nanos, ReasonText};
 
@@ -70,7 +70,7 @@ pub(super) fn check_progress(simulation: &mut Simulation) -> Verdict {
 /// Gives a command, runs for one [`OPERATOR_PERIOD`], and checks that the command is committed.
 fn check_operator(simulation: &mut Simulation, id: u64) -> Verdict {
     let why = ReasonText::new(format!("overload {id}").as_bytes()).expect("short");
-    let command = Clients::operator_command(OperatorAction { by: crate::operator::operator(), why });
+    let command = Clients::operator_command(OperatorAction { by: simulator::operator::operator(), why });
     for _ in 0..OPERATOR_PERIOD.0 / RESEND_INTERVAL.0 {
         simulation.send_instruction(0, id, OperatorRequest::Command(command.clone()));
         simulation.run_until(simulation.now().saturating_add(RESEND_INTERVAL))?;

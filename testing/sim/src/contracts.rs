@@ -4,11 +4,11 @@
 //! effect. So most instructions are executed several times, as the retries of an impatient operator are.
 
 use super::{HistoryChecker, Simulation};
-use crate::clock::START;
-use crate::history::{Verdict, broken};
-use crate::operator::operator;
-use crate::trace;
 use cluster::{AdminCommand, OperatorRequest};
+use simulator::clock::START;
+use simulator::history::{Verdict, broken};
+use simulator::operator::operator;
+use simulator::trace;
 use wire::attachment::EndOfSlice;
 use wire::contracts::{ContractEvent, ContractState, PositionChange, PositionShrank, ReduceOnly};
 use wire::extra::{EndContract, ListContract, SettleContract};
@@ -26,23 +26,32 @@ pub(crate) const CONTRACTS: [(&str, Price); 3] = [("YES", Price(100)), ("NO", Pr
 const EXPIRING: usize = 1;
 const OVERDUE: Nanos = Nanos::from_millis(300);
 
-impl HistoryChecker {
+/// What the committed history says of contracts.
+pub(crate) trait ContractHistory {
     /// The id and state of a contract in the committed history. Its description is its symbol.
-    pub(crate) fn contract(&self, symbol: &str) -> Option<(InstrumentId, ContractState)> {
+    fn contract(&self, symbol: &str) -> Option<(InstrumentId, ContractState)>;
+
+    /// A contract that is not settled yet, as text.
+    fn unsettled_contract(&self) -> Option<String>;
+
+    /// Checks a payment that a client has learnt of.
+    fn check_settlement(&self, session: SessionId, number: u64, paid: i128) -> Verdict;
+}
+
+impl ContractHistory for HistoryChecker {
+    fn contract(&self, symbol: &str) -> Option<(InstrumentId, ContractState)> {
         let view = self.machine().contracts().find(|view| view.description == symbol)?;
         Some((view.id, view.contract.state))
     }
 
-    /// A contract that is not settled yet, as text.
-    pub(super) fn unsettled_contract(&self) -> Option<String> {
+    fn unsettled_contract(&self) -> Option<String> {
         CONTRACTS.iter().find_map(|(symbol, _)| {
             let state = self.contract(symbol).map(|(_, state)| state);
             (state != Some(ContractState::Settled)).then(|| format!("the contract {symbol} is {state:?}"))
         })
     }
 
-    /// Checks a payment that a client has learnt of.
-    pub(crate) fn check_settlement(&self, session: SessionId, number: u64, paid: i128) -> Verdict {
+    fn check_settlement(&self, session: SessionId, number: u64, paid: i128) -> Verdict {
         let bytes =
             usize::try_from(number).ok().and_then(|number| self.all_events().get(number.checked_sub(1)?));
         let event = bytes.and_then(|bytes| Event::read(bytes).ok());
@@ -78,14 +87,21 @@ pub(super) fn count(event: &Event<'_>) {
     }
 }
 
-impl Simulation {
+/// The operator's instructions about contracts.
+pub(crate) trait ContractOperator {
     /// Gives the next instruction for each contract.
-    pub(super) fn operate_contracts(&mut self) {
+    fn operate_contracts(&mut self);
+
+    fn next_step_of(&self, nth: usize) -> Option<AdminCommand>;
+}
+
+impl ContractOperator for Simulation {
+    fn operate_contracts(&mut self) {
         for nth in 0..CONTRACTS.len() {
             if let Some(command) = self.next_step_of(nth) {
                 // The time makes the id unique, and chooses another host now and then, because some are cut off.
-                let id = self.now.0 + nth as u64;
-                let at = (id / Nanos::MILLI.0 * 7 / 40) as usize % self.hosts.len();
+                let id = self.now().0 + nth as u64;
+                let at = (id / Nanos::MILLI.0 * 7 / 40) as usize % self.host_count();
                 self.send_instruction(at, id, OperatorRequest::Command(command));
             }
         }
@@ -99,14 +115,14 @@ impl Simulation {
         let ends = if nth == EXPIRING { due.saturating_add(OVERDUE) } else { due };
         match self.checker.contract(symbol) {
             None => {
-                let expiry = if nth == EXPIRING && self.now < due {
+                let expiry = if nth == EXPIRING && self.now() < due {
                     START.saturating_add(due)
                 } else {
                     Nanos(u64::MAX)
                 };
                 Some(listing(symbol, expiry, act))
             }
-            Some((instrument, ContractState::Trading)) if self.now >= ends => {
+            Some((instrument, ContractState::Trading)) if self.now() >= ends => {
                 Some(AdminCommand::of_extra(&EndContract { instrument, at: Nanos(0), act }))
             }
             Some((instrument, ContractState::Ended | ContractState::Settling)) => {

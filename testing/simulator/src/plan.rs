@@ -69,9 +69,9 @@ pub struct Plan {
     pub extra_faults: Vec<PlannedFault>,
     /// Loggers do not learn what their disks have lost. The checks must find the consequences.
     pub hide_losses: bool,
-    /// Loggers tell followers their state. Without it, followers trust any logger, as beside release 0.5.0,
+    /// Followers ask the loggers for their state. Without it, they trust any logger,
     /// and the checks must find the consequences.
-    pub loggers_tell_state: bool,
+    pub followers_ask_loggers: bool,
     /// Clocks are wrong and bits rot, besides the other faults.
     pub has_host_faults: bool,
     /// Three hosts have one fault of [`crate::zones`], and no other.
@@ -99,8 +99,8 @@ pub struct Plan {
 /// The application that a plan's configuration is for.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject {
-    /// Its schema.
-    pub schema: &'static dyn cluster::Schema,
+    /// Its schema, and the reader of its sections.
+    pub dialect: node::Dialect,
     /// Its sections of the configuration, for so many clients.
     pub sections: fn(usize, &mut Random) -> String,
 }
@@ -116,7 +116,7 @@ impl Plan {
     /// journal of events. Beside the other faults, one process dies as a whole.
     ///
     /// # Panics
-    /// As [`Plan::of`].
+    /// If the cluster's configuration is refused, which is a bug of the simulator.
     #[must_use]
     pub fn shared_processes(subject: Subject, seed: u64) -> Self {
         let without_events = |text: String, n| {
@@ -141,7 +141,7 @@ impl Plan {
     /// Three hosts as `lockstep init` writes them, with the default timeouts, a client at each, and a fault between them.
     ///
     /// # Panics
-    /// As [`Plan::of`].
+    /// If the cluster's configuration is refused, which is a bug of the simulator.
     #[must_use]
     pub fn network_faults(subject: Subject, seed: u64) -> Self {
         let mut random = Random::new(seed ^ NETWORK_SEED);
@@ -168,7 +168,7 @@ impl Plan {
     /// Three hosts, of which an operator gives one up. That one returns at any time.
     ///
     /// # Panics
-    /// As [`Plan::of`].
+    /// If the cluster's configuration is refused, which is a bug of the simulator.
     #[must_use]
     pub fn recovery(subject: Subject, seed: u64) -> Self {
         let mut random = Random::new(seed ^ RECOVERY_SEED);
@@ -195,7 +195,7 @@ impl Plan {
     /// The plan of a seed in which the operator removes voters and returns them, if there are several.
     ///
     /// # Panics
-    /// As [`Plan::of`].
+    /// If the cluster's configuration is refused, which is a bug of the simulator.
     #[must_use]
     pub fn removals(subject: Subject, seed: u64) -> Self {
         let plan = Self::ordinary(subject, seed);
@@ -204,7 +204,7 @@ impl Plan {
     }
 
     /// The plan of a seed, with a change to its configuration file.
-    pub(crate) fn with_text(subject: Subject, seed: u64, change: impl FnOnce(String) -> String) -> Self {
+    pub fn with_text(subject: Subject, seed: u64, change: impl FnOnce(String) -> String) -> Self {
         let mut random = Random::new(seed);
         let loggers = *random.pick(&[1, 3, 3, 3, 3, 3, 3, 3, 5, 5]);
         let supervisors = *random.pick(&[1, 3, 3, 3]);
@@ -233,13 +233,13 @@ impl Plan {
             text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
         }
         let mut configuration =
-            Configuration::parse_for(subject.schema, Path::new("simulated.toml"), &change(text))
+            Configuration::parse_for(subject.dialect, Path::new("simulated.toml"), &change(text))
                 .unwrap_or_else(|error| panic!("the simulator's configuration is refused: {error}"));
         if engine_random.per_mille(300) {
             configuration.standby = Standby::Muted;
         }
         // The setting has an effect only in plans whose nodes share processes.
-        configuration.extensions.local_events = engine_random.per_mille(850);
+        configuration.local_events = engine_random.per_mille(850);
         let mut snapshot_random = Random::new(seed ^ SNAPSHOT_SEED);
         // More often than a configuration file may ask for: runs are short.
         let never = snapshot_random.per_mille(100);
@@ -270,7 +270,7 @@ impl Plan {
             archives: Random::new(seed ^ ARCHIVE_SEED).per_mille(600),
             extra_faults: Vec::new(),
             hide_losses: false,
-            loggers_tell_state: true,
+            followers_ask_loggers: true,
             has_host_faults: false,
             has_network_faults: false,
             recovery: None,
@@ -301,7 +301,7 @@ fn three_hosts_text(subject: Subject, random: &mut Random) -> String {
 }
 
 /// The configuration file of the cluster. Every node has a host of its own.
-pub(crate) fn configuration_text(
+pub fn configuration_text(
     subject: Subject,
     loggers: usize,
     supervisors: usize,
@@ -320,7 +320,7 @@ pub(crate) fn configuration_text(
     let beat = random.between(200, 2_000);
     let takeover = beat * random.between(2, 6);
     let application =
-        subject.schema.name().map_or_else(String::new, |name| format!("application = {name:?}"));
+        subject.dialect.schema.name().map_or_else(String::new, |name| format!("application = {name:?}"));
     let compact_events = !beat.is_multiple_of(4);
     let mut text = format!(
         r#"
@@ -400,17 +400,4 @@ durability = "{durability}"
     }
     text += &(subject.sections)(clients, random);
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_configuration_of_every_seed_is_accepted() {
-        (0..300).for_each(|seed| {
-            let plan = Plan::of(seed);
-            assert!(plan.requests as usize * plan.clients >= 1_000 && plan.fault_count >= 3, "seed {seed}");
-        });
-    }
 }

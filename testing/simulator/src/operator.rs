@@ -194,7 +194,7 @@ impl<W: Workload> Simulation<W> {
     }
 
     /// Multicasts an instruction in the control group, from the host of this node.
-    pub(crate) fn send_instruction(&mut self, at: usize, id: u64, what: OperatorRequest) {
+    pub fn send_instruction(&mut self, at: usize, id: u64, what: OperatorRequest) {
         let cluster = self.configuration.cluster_id();
         let until = crate::clock::START.saturating_add(Nanos(self.now.0 + 3_600 * Nanos::SECOND.0));
         let instruction = Instruction { cluster, id, until, by: operator(), why: reason(id), request: what };
@@ -211,7 +211,8 @@ impl<W: Workload> Simulation<W> {
     }
 }
 
-pub(crate) fn operator() -> OperatorName {
+/// The operator's name.
+pub fn operator() -> OperatorName {
     OperatorName::new(b"operator").expect("short")
 }
 

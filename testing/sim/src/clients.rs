@@ -1,14 +1,17 @@
 //! The clients: FIX sessions that trade, reconnect after every break, resend or query what has no answer, and
 //! record every outcome.
 
-use crate::clock::START;
-use crate::history::{Verdict, broken};
-use crate::plan::Plan;
-use crate::random::Random;
-use crate::trace;
-use crate::trading::{ClientReport, HistoryChecker};
-use crate::workload::{ClientAction, Connection, Workload};
+use crate::contracts::ContractHistory as _;
+use crate::reports::ReportHistory as _;
+use crate::{ClientReport, HistoryChecker};
+use exchange_config::ExchangeConfiguration as _;
 use fix::{Config, DisconnectReason, MemoryOutbox, Output, Session, tags};
+use simulator::clock::START;
+use simulator::history::{Verdict, broken};
+use simulator::plan::Plan;
+use simulator::random::Random;
+use simulator::trace;
+use simulator::workload::{ClientAction, Connection, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{ClOrdId, Nanos, SessionId};
 
@@ -139,7 +142,7 @@ struct Client {
 /// All clients of a run.
 pub struct Clients {
     /// Makes the index of used ids for a gateway that starts. Without it, gateways have none.
-    pub(crate) used_ids: Option<Box<dyn Fn() -> Box<dyn gateway::UsedIdIndex>>>,
+    pub(crate) used_ids: Option<Box<dyn Fn() -> Box<dyn exchange_frontend::UsedIdIndex>>>,
     clients: Vec<Client>,
     /// Its index follows those of the others.
     binary: Option<BinaryClient>,
@@ -193,7 +196,8 @@ impl Clients {
             overload::assign_manners(&mut clients);
         }
         let makers = makers::NUMBERS.into_iter().filter(|_| plan.has_makers);
-        let has_binary = plan.configuration.sessions.iter().any(|session| session.comp_id == binary::COMP_ID);
+        let has_binary =
+            plan.configuration.venue().sessions.iter().any(|session| session.comp_id == binary::COMP_ID);
         Self {
             used_ids: None,
             clients,

@@ -1,8 +1,8 @@
 //! Reports to clients: each report must be what the committed history has caused for its session.
 
-use crate::history::{Verdict, broken};
-use crate::trace;
-use crate::trading::HistoryChecker;
+use crate::HistoryChecker;
+use simulator::history::{Verdict, broken};
+use simulator::trace;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::contracts::ContractEvent;
 use wire::event::{CancelReason, DoneReported, EventData, RejectReason, StatusRejected};
@@ -103,22 +103,38 @@ impl Record {
     }
 }
 
-impl HistoryChecker {
+/// What the committed history says of requests and their reports.
+pub(crate) trait ReportHistory {
     /// How often a request is in the history.
     #[must_use]
-    pub fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64 {
-        self.record.requests.get(&(session, name)).copied().unwrap_or_default()
-    }
+    fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64;
 
     /// How often it came from a gateway that had lost the session, and was rejected for that.
     #[must_use]
-    pub fn times_late(&self, session: SessionId, name: ClOrdId) -> u64 {
-        self.record.late.get(&(session, name)).copied().unwrap_or_default()
-    }
+    fn times_late(&self, session: SessionId, name: ClOrdId) -> u64;
 
     /// Whether a request became an order.
     #[must_use]
-    pub fn is_accepted(&self, session: SessionId, name: ClOrdId) -> bool {
+    fn is_accepted(&self, session: SessionId, name: ClOrdId) -> bool;
+
+    /// The events that an ExecutionReport or a settlement must tell a session's client. None once an engine has diverged:
+    /// what it published first counts as reported.
+    fn reports_of(&self, session: SessionId) -> impl Iterator<Item = u64>;
+
+    /// Checks a report that a client has received.
+    fn check_report(&self, report: &ClientReport) -> Verdict;
+}
+
+impl ReportHistory for HistoryChecker {
+    fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64 {
+        self.record.requests.get(&(session, name)).copied().unwrap_or_default()
+    }
+
+    fn times_late(&self, session: SessionId, name: ClOrdId) -> u64 {
+        self.record.late.get(&(session, name)).copied().unwrap_or_default()
+    }
+
+    fn is_accepted(&self, session: SessionId, name: ClOrdId) -> bool {
         self.all_events().iter().filter_map(|bytes| Event::read(bytes).ok()).any(|event| {
             let accepted =
                 matches!(event.data(), Ok(EventData::Accepted(e)) if { e.order.cl_ord_id } == name);
@@ -126,9 +142,7 @@ impl HistoryChecker {
         })
     }
 
-    /// The events that an ExecutionReport or a settlement must tell a session's client. None once an engine has diverged:
-    /// what it published first counts as reported.
-    pub fn reports_of(&self, session: SessionId) -> impl Iterator<Item = u64> {
+    fn reports_of(&self, session: SessionId) -> impl Iterator<Item = u64> {
         let events = self.all_events().iter().filter(|_| !self.has_diverged());
         events.filter_map(move |bytes| {
             let event = Event::read(bytes).ok()?;
@@ -149,8 +163,7 @@ impl HistoryChecker {
         })
     }
 
-    /// Checks a report that a client has received.
-    pub fn check_report(&self, report: &ClientReport) -> Verdict {
+    fn check_report(&self, report: &ClientReport) -> Verdict {
         let received = || format!("session {} received {report:?}", report.session);
         let name = ClOrdId::new(report.cl_ord_id.as_bytes());
         let name = name.map_err(|error| broken("report", format_args!("{}: {error}", received())))?;

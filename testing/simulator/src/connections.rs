@@ -28,7 +28,7 @@ pub(crate) struct ClientConnection {
 
 impl<W: Workload> Simulation<W> {
     /// Runs a client at this time, unless it runs earlier anyway.
-    pub(crate) fn schedule_client(&mut self, client: usize, when: Nanos) {
+    pub fn schedule_client(&mut self, client: usize, when: Nanos) {
         if when < self.client_next[client] {
             self.client_next[client] = when;
             self.schedule(when, SimEvent::RunClient(client));

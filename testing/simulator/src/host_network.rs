@@ -4,9 +4,9 @@
 use crate::clock::SimSystemClock;
 use crate::net::{Datagram, HostId, ReaderId, SharedNetwork, SocketId};
 use bus::{
-    Bundling, Destination, EventReader, GapConfig, LocalEvents, MulticastPublication, MulticastSubscription,
-    Publication, Publisher, PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport,
-    Verdict,
+    Bundling, DatagramForm, Destination, EventReader, GapConfig, LocalEvents, MulticastPublication,
+    MulticastSubscription, Publication, Publisher, PublisherConfig, Receiver, SendOutcome, Socket,
+    StreamKind, Transmit, Transport, Verdict,
 };
 use cluster::Role;
 use node::{Configuration, ControlGroup, MulticastSender, NodeEntry, StatusPublisher};
@@ -194,6 +194,7 @@ impl HostNetwork<'_> {
         let publisher = Publisher::new(&PublisherConfig {
             ring,
             keeps_bursts: stream == StreamKind::Events,
+            form: DatagramForm::between_nodes(stream),
             max_datagram: self.configuration.network.max_datagram,
             heartbeat_ns: self.configuration.timing.heartbeat.0,
             ..PublisherConfig::new(session)

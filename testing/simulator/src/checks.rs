@@ -241,7 +241,7 @@ impl<W: Workload> Simulation<W> {
 /// Engines may differ only if one of them was made to.
 fn check_disputes(
     who: &str,
-    node: &EngineNode<Simulated, impl engine::app::Machine>,
+    node: &EngineNode<Simulated, impl app::Machine>,
     control: &ControlState,
     diverged: u32,
 ) -> Verdict {

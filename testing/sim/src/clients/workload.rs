@@ -1,12 +1,14 @@
 //! The exchange and its clients, as the simulator drives them.
 
 use super::*;
-use crate::trading::{Simulation, contracts, reports::Record};
+use crate::ExchangeRun as _;
+use crate::contracts::ContractOperator as _;
+use crate::{Simulation, contracts, reports::Record};
+use app::{Agenda, Divergence, Replica};
 use cluster::AdminCommand;
 use cluster::planted::is_poison;
-use engine::app::{Agenda, Replica};
-use engine::{Divergence, Exchange, Limits};
-use gateway::{ExchangeFrontend, SessionsConfig};
+use exchange::{Exchange, Limits};
+use exchange_frontend::{ExchangeFrontend, SessionsConfig};
 use node::{Configuration, NodeEntry};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::{MoveMoney, OperatorAction, Transfer};
@@ -18,7 +20,7 @@ impl Workload for Clients {
     type Record = Record;
 
     fn config(configuration: &Configuration) -> Limits {
-        Limits { events_reserved: 64, ..engine::limits_of(configuration) }
+        Limits { events_reserved: 64, ..exchange_state::limits_of(configuration) }
     }
 
     fn agenda(configuration: &Configuration) -> Box<dyn Agenda> {
@@ -88,13 +90,13 @@ impl Workload for Clients {
         contracts::count(event);
         match event.data() {
             Ok(_) if attached.value::<wire::attachment::EndOfSlice>().is_some() => {
-                crate::trace::count("mass cancel sliced");
+                simulator::trace::count("mass cancel sliced");
             }
             Ok(wire::EventData::Replaced(body)) if body.is_trigger() => {
-                crate::trace::count("stop-loss triggered");
+                simulator::trace::count("stop-loss triggered");
             }
             Ok(wire::EventData::Triggered(_)) if attached.value::<wire::stops::Trail>().is_some() => {
-                crate::trace::count("trailing stop triggered");
+                simulator::trace::count("trailing stop triggered");
             }
             _ => {}
         }
@@ -103,7 +105,7 @@ impl Workload for Clients {
 
     #[cfg(lockstep_planted)]
     fn is_diverged(exchange: &Exchange) -> bool {
-        exchange.misreading() != engine::misreading::Misreading::None
+        exchange.misreading() != app::Misreading::None
     }
 
     fn count(&self) -> usize {

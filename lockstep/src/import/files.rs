@@ -372,7 +372,7 @@ fn reference_in(row: &Row, column: Option<Column>) -> Result<Option<String>, Sta
         )));
     }
     // The API shows a UUID as 32 digits, and takes zero for no reference.
-    Ok(match wire::hexadecimal::<16>(&text.replace('-', "")).map(u128::from_be_bytes) {
+    Ok(match hex::FromHex::from_hex(text.replace('-', "")).ok().map(u128::from_be_bytes) {
         Some(number) => (number != 0).then(|| format!("{number:032x}")),
         None => (!text.is_empty()).then(|| text.to_owned()),
     })

@@ -29,7 +29,7 @@ impl TryFrom<String> for Token {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        let bytes = wire::text::hexadecimal(&text).ok_or("expected 16 hexadecimal digits")?;
+        let bytes = hex::FromHex::from_hex(&text).map_err(|_| "expected 16 hexadecimal digits")?;
         Ok(Self(u64::from_be_bytes(bytes)))
     }
 }

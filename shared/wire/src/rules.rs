@@ -84,8 +84,6 @@ behaviours! {
     /// The engine distrusts a gateway's duplicate-id check if the session has since been reassigned to
     /// another participant.
     tracks_moved_sessions since 4;
-    /// Money can be transferred to another cluster.
-    has_cross_cluster_transfers since 4;
 
     /// Ids starting with `~>` are reserved for transfers that forward money to an account that moved to
     /// another cluster.
@@ -160,9 +158,6 @@ behaviours! {
     /// A request that covers all of a participant's orders also finds those on sessions that were reassigned
     /// to another participant before rules version 4 was active.
     finds_all_orders_of_participant since 7;
-    /// When a request reuses an idempotency key that the engine may have evicted, the gateway supplies the
-    /// original outcome.
-    recalls_forgotten_ids since 7;
     /// A client can flag a ledger operation so that it is rejected whenever the previous operation got a
     /// retryable rejection. The client can then retry both in their original order.
     keeps_order_of_operations since 7;
@@ -249,13 +244,9 @@ behaviours! {
     has_local_events since 10;
     /// An operator can name the participants whose value dates count in past balances and reports.
     grants_value_dates since 10;
-    /// A gateway puts several short requests into one frame. Earlier releases cannot read such a frame.
-    shares_frames since 10;
     /// A new order, or a replace that adds risk, is rejected if it has waited too long between its arrival at
     /// the gateway and its sequencing.
     rejects_old_orders since 10;
-    /// A replaced leader lets its last frames commit, and then tells its successor that it has stepped down.
-    hands_over_leadership since 10;
     /// The supervisors reserve the next epoch for a standby, with a record that earlier releases cannot read.
     reserves_epochs since 10;
     /// After a bust or correction, a trailing stop follows only its starting price and the trades that still stand.
@@ -273,8 +264,6 @@ behaviours! {
     /// An order on the fast path that interrupts trading reports the auction's unfunded market buys at once, as the
     /// general path always has.
     checks_calls_on_fast_path since 10;
-    /// A web node's checkpoint covers the changes of accounts and the value dates. Earlier releases cannot read it.
-    extends_web_checkpoints since 10;
     /// Operators list contracts, which anyone may sell first and which end in a payment.
     has_contracts since 10;
 }

@@ -95,7 +95,7 @@ pub(crate) struct TrustArgs {
 }
 
 fn token_hash(text: &str) -> Result<TokenHash, &'static str> {
-    wire::hexadecimal(text.trim()).map(TokenHash).ok_or("a hash has 64 hexadecimal digits")
+    hex::FromHex::from_hex(text.trim()).map(TokenHash).map_err(|_| "a hash has 64 hexadecimal digits")
 }
 
 impl ToCommands for TrustArgs {

@@ -395,7 +395,7 @@ impl RequestReader<'_> {
         let Some(text) = self.message.get(tags::TRANSFER_REFERENCE) else { return Ok([0; 16]) };
         let digits: String =
             text.iter().map(|byte| char::from(*byte)).filter(|digit| *digit != '-').collect();
-        wire::hexadecimal(&digits).ok_or_else(|| {
+        hex::FromHex::from_hex(&digits).map_err(|_| {
             let text = "TransferReference(5010) must be a UUID, or 32 hexadecimal digits";
             self.rejected(OTHER, text.to_owned())
         })

@@ -316,16 +316,6 @@ impl<'a> Operations<'a> {
         (places != 0).then_some(InOrder { places })
     }
 
-    /// Returns an error message if the batch uses a feature that `rules` does not support.
-    #[must_use]
-    pub fn too_new_for(self, rules: Rules) -> Option<&'static str> {
-        let has_text =
-            |operation: Operation<'_>| operation.attachments.get(AttachmentKind::Reference).is_some();
-        (!rules.has_text_references() && self.iter().any(has_text)).then_some(
-            "a text as a reference needs rules 7: an operator activates them with `lockstep rules 7`",
-        )
-    }
-
     /// Iterates over the operations in order.
     #[inline]
     pub fn iter(self) -> impl Iterator<Item = Operation<'a>> + Clone {

@@ -18,6 +18,7 @@ mod network;
 
 use exchange_config::SessionLimits;
 use exchange_frontend::{ClientConfig, PendingLogonLimits, SessionsConfig, ThrottleSettings};
+use exchange_messages::terms::CancelOnDisconnect;
 use fix::{Config, MemoryOutbox, Output, Session, tags};
 use gateway::{ClientEvent, ClientOutput, ConnectionId, GatewayNode};
 use hdrhistogram::Histogram;
@@ -28,7 +29,6 @@ use node::ThreadConfig;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Instant;
 use testing::allocations::{self, CountingAllocator};
-use wire::command::CancelOnDisconnect;
 use wire::{Nanos, NodeId, SessionId};
 
 #[global_allocator]

@@ -6,7 +6,7 @@
 use cluster::{Closure, StreamState};
 use std::collections::VecDeque;
 use std::fmt;
-use wire::{CommandKind, Frame, Incarnation, NodeId, Seq};
+use wire::{ClusterCommandKind, Frame, Incarnation, NodeId, Seq};
 
 /// The cluster has closed after this gateway incarnation began. The sequencer accepts no further commands from it,
 /// because some may be orders that a closed cluster must not execute.
@@ -58,8 +58,8 @@ impl ClosureTracker {
     pub(crate) fn handle_frame(&mut self, frame: &Frame<'_>, is_own: bool) {
         let last = self.uncommitted.back().map_or(&self.committed, |(_, state)| state);
         let kind = frame.header().kind;
-        let is_opening = is_own && kind == CommandKind::GatewayOpen as u8;
-        if last.closure.is_none() && kind != CommandKind::EpochStart as u8 && !is_opening {
+        let is_opening = is_own && kind == ClusterCommandKind::GatewayOpen as u8;
+        if last.closure.is_none() && kind != ClusterCommandKind::EpochStart as u8 && !is_opening {
             return;
         }
         let next = State {

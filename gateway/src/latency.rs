@@ -206,9 +206,10 @@ impl LatencyTracker {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_messages::CommandKind;
     use wire::command::EpochOpen;
     use wire::frame::{self, Origin};
-    use wire::{CommandKind, Incarnation, MAX_FRAME_LEN, NodeId, SourceSeq};
+    use wire::{Incarnation, MAX_FRAME_LEN, NodeId, SourceSeq};
 
     /// Builds the header of command `number`, which arrived at `received`, and got sequence number `place` after
     /// another `later` nanoseconds.

@@ -116,7 +116,7 @@ mod tests {
             let (source_seq, received) = (SourceSeq(self.sent), Nanos::from_millis(self.gateway));
             let origin = Origin { source: NodeId(1), incarnation: Incarnation(1), source_seq, received };
             let mut bytes = [0; MAX_FRAME_LEN];
-            let length = frame::write_any(&mut bytes, origin, 0x20, b"order");
+            let length = frame::write_body(&mut bytes, origin, 0x20, b"order");
             bytes[..length].to_vec()
         }
 

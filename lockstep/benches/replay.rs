@@ -13,12 +13,12 @@ use cluster_console::replay::read_ahead::Batch;
 use cluster_console::replay::{Span, execute, fresh};
 use engine_state::snapshots;
 use exchange::{Exchange, Limits};
+use exchange_messages::terms::Checks;
 use flow::{CommandReceiver, Flow, REALISTIC, set_up};
 use journal::{Expected, Journal, Options, Stream, scan};
 use node::Clock;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use wire::command::Checks;
 use wire::frame::{self, Origin};
 use wire::{
     CommandBody, Digest, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Seq, SourceSeq,

@@ -10,6 +10,7 @@ use cluster_console::replay::{ReplayArgs, Replayed};
 use cluster_console::up::Welcome;
 use engine_state::Replayer;
 use exchange_control::ExchangeAgenda;
+use exchange_messages::ExchangeEvent;
 use node::{Configuration, Dialect, Service, Started};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -120,7 +121,7 @@ pub(crate) fn replay(args: &ReplayArgs) -> anyhow::Result<()> {
             let header = *event.header();
             let (number, session) = ({ header.outbound }, { header.session });
             event.try_for_each_part(|part| {
-                anyhow::Ok(writeln!(out, "event {number} to session {session}: {:?}", part.data()?)?)
+                anyhow::Ok(writeln!(out, "event {number} to session {session}: {:?}", part.stored()?)?)
             })
         },
     };

@@ -23,7 +23,7 @@ use node::SessionNames;
 use node::configuration::Durability;
 use std::net::SocketAddr;
 use wire::command::AdoptedHistory;
-use wire::{Command, Epoch, Frame, FrameError, Nanos, Position, Seq};
+use wire::{ClusterCommand, Epoch, Frame, FrameError, Nanos, Position, Seq};
 
 /// The write-ahead log, the subscription that feeds it, and the acceptor that enforces this logger's promise.
 #[derive(Debug)]
@@ -439,7 +439,7 @@ fn truncate<L: Log>(
     let own = log.position_of(by.seq.0).map_or_else(String::new, |own| own.to_string());
     let (from, to) = (last_common.next().0, log.next() - 1);
     let why = if committed.seq > last_common && holds(log, committed) {
-        let is_accepted = matches!(overruling.command(), Ok(Command::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
+        let is_accepted = matches!(overruling.cluster_command(), Ok(ClusterCommand::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
         log.set_aside(last_common.0, if is_accepted { Overruled::Knowingly } else { Overruled::Unnoticed })?;
         "the history has lost these frames, which are set aside"
     } else {

@@ -14,7 +14,7 @@ use archive::{ClientError, HistoryClient, SnapshotEntry, SnapshotStore};
 use journal::{Journal, JournalError};
 use seal::Peer;
 use std::time::Duration;
-use wire::{Command, Frame, Outbound, Position};
+use wire::{ClusterCommand, Frame, Outbound, Position};
 
 /// The timeout for connecting to another logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -209,6 +209,6 @@ fn copy(
 fn is_restored(log: &Journal) -> bool {
     let last = log.get(log.last_position().seq.0).and_then(|bytes| Frame::read(bytes).ok());
     last.is_some_and(
-        |frame| matches!(frame.command(), Ok(Command::EpochStart(start)) if { start.logger_count } == 0),
+        |frame| matches!(frame.cluster_command(), Ok(ClusterCommand::EpochStart(start)) if { start.logger_count } == 0),
     )
 }

@@ -171,7 +171,7 @@ mod tests {
         for source_seq in (1..=3).map(SourceSeq) {
             let origin =
                 Origin { source: NodeId(1), incarnation: Incarnation(1), source_seq, received: Nanos(0) };
-            let length = frame::write_any(&mut bytes, origin, 0x20, b"request");
+            let length = frame::write_body(&mut bytes, origin, 0x20, b"request");
             assert!(builder.add(&Frame::read(&bytes[..length]).unwrap()));
         }
         let mut shared = builder.finish().unwrap().to_vec();

@@ -122,7 +122,7 @@ def errors():
     web = [[f"`{name[0].lower()}{name[1:]}`", comment(docs)] for docs, name, _ in variants("services/web/src/api/problem.rs", "Code")]
     listed = re.findall(rf'^    \((\d+), "(\w+)", {STRING}\),$', read("services/payments/src/api/openapi/errors.rs"), re.M)
     payments = [[f"`{code}`", status, unescape(meaning)] for status, code, meaning in listed]
-    engine = [[number, f"`{name}`", comment(docs)] for docs, name, number in variants("shared/wire/src/event/table.rs", "RejectReason")]
+    engine = [[number, f"`{name}`", comment(docs)] for docs, name, number in variants("exchange/messages/src/event/table.rs", "RejectReason")]
     return (
         "# Error codes\n\nA code keeps its meaning. Later releases can add codes.\n\n"
         f"## Web nodes\n\nThe `code` of an [HTTP error](../http.md#errors).\n\n{table(['code', 'meaning'], web)}"

@@ -42,10 +42,10 @@ use node::{ControlGroup, Duty, StatusPublisher, StreamPosition};
 pub use standby::check_snapshot;
 use std::os::fd::RawFd;
 use wire::command::{
-    self, AdoptedHistory, CommitStart, EpochOpen, EpochStart, OperatorAction, Presence, RulesVersion,
-    Snapshot, Tick,
+    AdoptedHistory, CommitStart, EpochOpen, EpochStart, Presence, RulesVersion, Snapshot, Tick,
 };
-use wire::{Ack, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Rules, Term};
+use wire::operators::OperatorAction;
+use wire::{Ack, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Rules, Term, command};
 
 /// The maximum number of datagram batches read from a socket per cycle, before the sequenced frames are sent.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
@@ -677,7 +677,7 @@ impl<T: Transport> SequencerNode<T> {
             })?;
             if stamped.is_some_and(|(_, went_back)| went_back) {
                 cluster::invariant!(
-                    command.command.kind == wire::ExtraCommandKind::ResetTime as u8,
+                    command.command.kind == wire::ClusterCommandKind::ResetTime as u8,
                     "the timestamp of frame {} goes backwards without a ResetTime",
                     self.following.last()
                 );

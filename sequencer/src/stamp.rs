@@ -167,7 +167,7 @@ impl Stamper {
         command: &OwnCommand,
         out: &mut dyn FnMut(&[u8]),
     ) -> Position {
-        let write = |to: &mut _, origin| frame::write_any(to, origin, command.kind, &command.body);
+        let write = |to: &mut _, origin| frame::write_body(to, origin, command.kind, &command.body);
         self.write(now, write, command.attachments.get(), out)
     }
 
@@ -178,12 +178,13 @@ impl Stamper {
         now: Nanos,
         number: u64,
         command: &AdminCommand,
+        schema: &dyn cluster::Schema,
         out: &mut dyn FnMut(&[u8]),
     ) -> Position {
-        let (body, attachments) = command.parts();
+        let (body, attachments) = command.parts(schema);
         let write = |to: &mut _, origin| {
             let origin = Origin { source: OPERATORS, source_seq: SourceSeq(number), ..origin };
-            frame::write_any(to, origin, command.kind, body)
+            frame::write_body(to, origin, command.kind, body)
         };
         self.write(now, write, attachments, out)
     }

@@ -24,7 +24,13 @@ impl Denials {
     /// Counts and logs an instruction that failed verification, unless the reason is routine. A missing
     /// second signature is routine, for example: an instruction that needs two operators is first rejected
     /// for that reason, and then submitted as a proposal.
-    pub(crate) fn record(&mut self, now: Nanos, signed: &SignedInstruction, refusal: &InstructionRefusal) {
+    pub(crate) fn record(
+        &mut self,
+        now: Nanos,
+        schema: &dyn cluster::Schema,
+        signed: &SignedInstruction,
+        refusal: &InstructionRefusal,
+    ) {
         use InstructionRefusal::{Expired, NeedsSecondOperator, Unreadable};
         if matches!(refusal, NeedsSecondOperator(_) | Expired | Unreadable) {
             return;
@@ -34,9 +40,7 @@ impl Denials {
             && let Ok(Instruction { id, by, why, request, .. }) = signed.instruction()
         {
             let kind = match &request {
-                OperatorRequest::Command(command) => {
-                    command.any_command().map_or("unknown".to_owned(), |command| command.name())
-                }
+                OperatorRequest::Command(command) => command.name(schema).to_owned(),
                 other => format!("{other:?}"),
             };
             tracing::warn!(id, %by, %why, kind, "an operator's instruction is denied: {refusal}");
@@ -55,8 +59,13 @@ mod tests {
         let signed = SignedInstruction { bytes: Vec::new(), signatures: Vec::new() };
         let not_allowed = InstructionRefusal::NotAllowed { by: Default::default(), permission: Money };
         for _ in 0..100 {
-            denials.record(Nanos(1), &signed, &not_allowed);
-            denials.record(Nanos(1), &signed, &InstructionRefusal::NeedsSecondOperator(Money));
+            denials.record(Nanos(1), &exchange_schema::ExchangeSchema, &signed, &not_allowed);
+            denials.record(
+                Nanos(1),
+                &exchange_schema::ExchangeSchema,
+                &signed,
+                &InstructionRefusal::NeedsSecondOperator(Money),
+            );
         }
         assert_eq!(denials.count.get(), 100);
     }

@@ -8,8 +8,9 @@ use cluster::{
 use node::configuration::Operators;
 use ring::signature::{ED25519, UnparsedPublicKey};
 use std::sync::Arc;
+use wire::ClusterCommandKind;
 use wire::operators::Approval;
-use wire::{AttachmentKind, ExtraCommandKind, Nanos};
+use wire::{ClusterAttachmentKind, Nanos};
 
 /// Verifies instructions against the operators that the configuration lists.
 #[derive(Clone, Debug)]
@@ -64,7 +65,7 @@ impl InstructionVerifier {
             |name| self.operators.entries.iter().find(|entry| entry.name == name).map(|entry| entry.key);
         let OperatorRequest::Command(command) = &mut instruction.request else { return Ok(instruction) };
         if let Some(second) = signed.signatures.iter().find(|other| key_of(other.by) != key_of(by)) {
-            *command = command.approved(&Approval { id, by: second.by });
+            *command = command.approved(self.schema, &Approval { id, by: second.by });
         } else if state.accepted(!id).is_some() {
             // This instruction was earlier logged as a proposal for a second operator to approve (a
             // proposal's id is the bitwise complement of the instruction's id). It still needs that approval
@@ -87,11 +88,12 @@ impl InstructionVerifier {
         proposed: &SignedInstruction,
         proposal: &Instruction,
     ) -> Result<(), InstructionRefusal> {
-        let inner = proposed.instruction().ok().filter(|_| proposed.proposal().as_ref() == Some(proposal));
+        let inner =
+            proposed.instruction().ok().filter(|_| proposed.proposal(self.schema).as_ref() == Some(proposal));
         match self.check(now, proposed, &inner.ok_or(InstructionRefusal::Unreadable)?) {
             Err(InstructionRefusal::NeedsSecondOperator(_)) => Ok(()),
             Err(why) => Err(why),
-            Ok(()) => Err(InstructionRefusal::NotAnOperatorCommand(ExtraCommandKind::Propose as u8)),
+            Ok(()) => Err(InstructionRefusal::NotAnOperatorCommand(ClusterCommandKind::Propose as u8)),
         }
     }
 
@@ -111,9 +113,9 @@ impl InstructionVerifier {
         }
         let requirement = instruction.request.requirement(self.schema)?;
         if let OperatorRequest::Command(order) = &instruction.request {
-            order.any_command().map_err(|_| InstructionRefusal::Unreadable)?;
-            let claims_approval = order.parts().1.get(AttachmentKind::Approval).is_some();
-            if claims_approval || order.operators().any(|named| named != instruction.by) {
+            order.summary(self.schema).map_err(|_| InstructionRefusal::Unreadable)?;
+            let claims_approval = order.parts(self.schema).1.get(ClusterAttachmentKind::Approval).is_some();
+            if claims_approval || order.operators(self.schema).any(|named| named != instruction.by) {
                 return Err(InstructionRefusal::OperatorMismatch);
             }
         }
@@ -139,9 +141,10 @@ impl InstructionVerifier {
 mod tests {
     use super::*;
     use cluster::{AdminCommand, NodeOperation, OperatorPermission};
+    use exchange_messages::command::EndDay;
+    use exchange_schema::{ExchangeAdminCommand, ExchangeSchema};
     use node::configuration::OperatorEntry;
     use ring::signature::{Ed25519KeyPair, KeyPair};
-    use wire::command::EndDay;
     use wire::operators::OperatorAction;
     use wire::{NodeId, OperatorName, ReasonText};
 
@@ -170,7 +173,7 @@ mod tests {
             entry("cleo", &[OperatorPermission::Market]),
         ];
         InstructionVerifier::new(
-            &exchange_schema::ExchangeSchema,
+            &ExchangeSchema,
             5,
             Operators { entries, two: vec![OperatorPermission::Nodes] },
         )
@@ -276,9 +279,10 @@ mod tests {
             Operators { two: vec![OperatorPermission::Market], ..Operators::clone(&verifier.operators) };
         verifier.set_operators(Arc::new(operators));
         let OperatorRequest::Command(plain) = end_day("anna") else { panic!("a command") };
-        let receipt = wire::operators::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
-        let given = instruction("anna", OperatorRequest::Command(plain.with_value(&receipt)));
-        let proposal = |signers: &[&str]| signed(&given, signers).proposal().unwrap();
+        let receipt = wire::operators::Receipt { id: 5, act: plain.command().unwrap().act().unwrap() };
+        let given =
+            instruction("anna", OperatorRequest::Command(plain.with_value(&ExchangeSchema, &receipt)));
+        let proposal = |signers: &[&str]| signed(&given, signers).proposal(&ExchangeSchema).unwrap();
         assert_eq!(rejection(&verifier, &signed(&proposal(&["anna"]), &[])), None);
         assert_eq!(
             rejection(&verifier, &signed(&proposal(&[]), &["anna"])),
@@ -294,7 +298,7 @@ mod tests {
         let approved =
             verifier.verify(NOW, &signed(&given, &["anna", "cleo"]), &OperatorState::default()).unwrap();
         let OperatorRequest::Command(command) = &approved.request else { panic!("a command") };
-        let approval = command.parts().1.value().map(|Approval { id, by }| (id, by.to_string()));
+        let approval = command.attachments().value().map(|Approval { id, by }| (id, by.to_string()));
         assert_eq!(approval, Some((given.id, "cleo".to_owned())));
         let claimed = signed(&approved, &["anna", "cleo"]);
         assert_eq!(rejection(&verifier, &claimed), Some(InstructionRefusal::OperatorMismatch));
@@ -303,12 +307,13 @@ mod tests {
     #[test]
     fn a_proposed_command_needs_its_approval_even_after_the_two_person_rule_is_lifted() {
         let OperatorRequest::Command(plain) = end_day("anna") else { panic!("a command") };
-        let receipt = wire::operators::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
-        let given = instruction("anna", OperatorRequest::Command(plain.with_value(&receipt)));
+        let receipt = wire::operators::Receipt { id: 5, act: plain.command().unwrap().act().unwrap() };
+        let given =
+            instruction("anna", OperatorRequest::Command(plain.with_value(&ExchangeSchema, &receipt)));
         let (verifier, file, mut state) = (verifier(), signed(&given, &["anna"]), OperatorState::default());
         assert!(verifier.verify(NOW, &file, &state).is_ok());
 
-        let Instruction { id, until, by, why, request, .. } = file.proposal().unwrap();
+        let Instruction { id, until, by, why, request, .. } = file.proposal(&ExchangeSchema).unwrap();
         let OperatorRequest::Command(command) = request else { panic!("a command") };
         let command = cluster::OperatorCommand { number: 1, command };
         let effect = cluster::InstructionEffect::Command { command, done: 0 };
@@ -353,9 +358,9 @@ mod tests {
 
     #[test]
     fn without_described_operators_unsigned_instructions_are_accepted_but_no_trading_orders() {
-        let verifier = InstructionVerifier::new(&exchange_schema::ExchangeSchema, 5, Operators::default());
+        let verifier = InstructionVerifier::new(&ExchangeSchema, 5, Operators::default());
         assert_eq!(rejection(&verifier, &signed(&instruction("anna", end_day("anna")), &[])), None);
-        let kind = wire::CommandKind::NewOrder as u8;
+        let kind = exchange_messages::CommandKind::NewOrder as u8;
         let trade = OperatorRequest::Command(AdminCommand { kind, body: vec![0; 92] });
         assert_eq!(
             rejection(&verifier, &signed(&instruction("anna", trade), &[])),

@@ -251,7 +251,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
                 self.decisions.record(now, &record);
                 self.notes.handle_applied(self.ports.control.cluster_time().add_to(now), &record);
                 if !self.ports.log.is_replaying() {
-                    log_decision(&record, &self.core);
+                    log_decision(&record, &self.core, self.verifier.schema);
                 }
             } else {
                 tracing::debug!(?record, "without effect: another decision came first");
@@ -354,7 +354,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
             .context("cannot receive from the control group")?;
         // Every supervisor receives the instruction, but only the leader answers.
         for (signed, id, why) in rejections.into_iter().filter(|_| ports.log.may_propose()) {
-            denials.record(now, &signed, &why);
+            denials.record(now, verifier.schema, &signed, &why);
             ports.control.send(Message::InstructionRefused { id, why });
         }
         for sequencer in self.ports.control.exits().to_vec() {
@@ -462,11 +462,11 @@ fn log_settlement(number: u64, wrong: &[FencedEngine]) {
     }
 }
 
-fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
+fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor, schema: &dyn cluster::Schema) {
     let AcceptedInstruction { by, why, effect, .. } = instruction;
     match effect {
         InstructionEffect::Command { command, .. } => {
-            let kind = command.command.any_command().map_or("unknown".to_owned(), |command| command.name());
+            let kind = command.command.name(schema);
             tracing::warn!(%by, %why, kind, number = command.number, "an operator's command is passed to the sequencer");
         }
         InstructionEffect::Node(operation) => {
@@ -492,7 +492,7 @@ fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
 }
 
 /// Logs a decision for the operator.
-fn log_decision(record: &ControlRecord, core: &Supervisor) {
+fn log_decision(record: &ControlRecord, core: &Supervisor, schema: &dyn cluster::Schema) {
     match record {
         ControlRecord::Grant { epoch, sequencer, why, cold_start_voters, .. } => {
             let loggers = core.control().next_voters();
@@ -524,7 +524,7 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
         ControlRecord::Quarantine(Quarantine { position, by, why }) => {
             tracing::warn!(%position, %by, %why, "quarantined: no engine executes this command");
         }
-        ControlRecord::Instruction(instruction) => log_instruction(instruction, core),
+        ControlRecord::Instruction(instruction) => log_instruction(instruction, core, schema),
         ControlRecord::Dispute { number, dispute: Dispute { at, between: [one, other] } } => {
             tracing::warn!(
                 dispute = number, %at, one = %one.engine, other = %other.engine,

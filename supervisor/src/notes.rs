@@ -13,7 +13,7 @@ use node::Configuration;
 use secrets::OperatorChange;
 use std::collections::{BTreeMap, VecDeque};
 use twox_hash::XxHash3_64;
-use wire::extra::AuditNote;
+use wire::command::AuditNote;
 use wire::operators::{Approval, ClusterRequest, OperatorAction};
 use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
@@ -103,7 +103,7 @@ impl AuditNotes {
         *count += 1;
         let by = OperatorName::new(b"configuration").expect("it has fewer than 16 bytes");
         let note = AuditNote { request, subject, accepted: time, act: OperatorAction { by, why } };
-        let request = OperatorRequest::Command(AdminCommand::of_extra(&note));
+        let request = OperatorRequest::Command(AdminCommand::of(&note));
         // A note is not verified, so it needs no cluster id.
         let note = Instruction { cluster: 0, id: hash.wrapping_add(*count), until: time, by, why, request };
         push(&mut self.unlogged_changes, note);
@@ -119,9 +119,9 @@ impl AuditNotes {
             let (request, subject, salt) = self.effect(instruction, record)?;
             let id = XxHash3_64::oneshot_with_seed(salt, &instruction.id.to_le_bytes());
             let act = OperatorAction { by: instruction.by, why: instruction.why };
-            let mut command = AdminCommand::of_extra(&AuditNote { request, subject, accepted: time, act });
+            let mut command = AdminCommand::of(&AuditNote { request, subject, accepted: time, act });
             if let Some(by) = *approver {
-                command = command.with_value(&Approval { id, by });
+                command = command.with(wire::AttachmentBuffer::of(&Approval { id, by }).get());
             }
             Some(Instruction { id, request: OperatorRequest::Command(command), ..*instruction })
         });
@@ -223,7 +223,7 @@ mod tests {
         let [Instruction { id, request, .. }] = &submitted[..] else { panic!("{submitted:?}") };
         let act = OperatorAction { by, why };
         let note = AuditNote { request: ClusterRequest::Drain, subject: digits(3), accepted: at, act };
-        let command = AdminCommand::of_extra(&note).with_value(&Approval { id: *id, by: second });
+        let command = AdminCommand::of_with(&note, &Approval { id: *id, by: second });
         assert_eq!(*request, OperatorRequest::Command(command));
 
         notes.handle_invitation();

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use twox_hash::XxHash3_64;
-use wire::{Chain, CommandKind, Epoch, Frame, Position, Seq};
+use wire::{Chain, Epoch, Frame, Position, Seq};
 
 /// A command that made an engine panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,13 +71,14 @@ pub struct Poisoned {
 }
 
 /// Records the command that caused a panic, and returns the error that the engine exits with.
-pub(super) fn record_panic(store: &mut dyn PoisonStore, frame: &Frame<'_>, words: String) -> anyhow::Error {
+pub(super) fn record_panic<M: app::Machine>(
+    store: &mut dyn PoisonStore,
+    frame: &Frame<'_>,
+    words: String,
+) -> anyhow::Error {
     let at = frame.position();
     let kind = frame.header().kind;
-    let kind = CommandKind::of(kind)
-        .map(|kind| format!("{kind:?}"))
-        .or_else(|| wire::ExtraCommandKind::of(kind).map(|kind| format!("{kind:?}")))
-        .unwrap_or_else(|| format!("kind {kind:#04x}"));
+    let kind = M::command_name(kind).map_or_else(|| format!("kind {kind:#04x}"), str::to_owned);
     let place = store.place();
     let command = PoisonCommand { at, words: words.clone(), frame: frame.to_checksummed() };
     let error = anyhow::Error::new(Poisoned { at, kind, words, place });

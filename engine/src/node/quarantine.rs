@@ -4,7 +4,7 @@
 use super::poison::{PoisonCommand, PoisonStore};
 use super::ring::Disposition;
 use cluster::{Quarantine, StoppedEngine};
-use wire::{Command, CommandKind, Frame, Nanos, Position, Seq};
+use wire::{ClusterCommand, ClusterCommandKind, Frame, Nanos, Position, Seq};
 
 /// How often to log why the engine has stopped.
 const LOG_INTERVAL: Nanos = Nanos(3 * Nanos::SECOND.0);
@@ -102,11 +102,11 @@ impl QuarantineFilter {
             self.poison = None;
         }
         // Check the kind first, so that other commands are decoded only once, by the matching thread.
-        if frame.header().kind != CommandKind::Quarantine as u8 {
+        if frame.header().kind != ClusterCommandKind::Quarantine as u8 {
             return false;
         }
-        match frame.command() {
-            Ok(Command::Quarantine(body)) => {
+        match frame.cluster_command() {
+            Ok(ClusterCommand::Quarantine(body)) => {
                 self.add(Position { epoch: body.epoch, seq: body.seq, chain: body.chain })
             }
             _ => false,

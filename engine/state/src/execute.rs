@@ -8,7 +8,7 @@ use node::Clock;
 use std::iter::repeat;
 use std::ops::ControlFlow;
 use std::path::Path;
-use wire::{Command, CommandKind, Frame, Nanos, Position, Seq, prelude};
+use wire::{ClusterCommand, ClusterCommandKind, Frame, Nanos, Position, Seq, prelude};
 
 /// Statistics about a finished replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,9 +180,10 @@ fn read_quarantined(log: &Path, from: Seq) -> Result<Vec<Position>, JournalError
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
     scan_with_archive(log, expected, from.0, &mut |seen| {
         let is_quarantine =
-            prelude::peek(seen.message).is_ok_and(|head| head.kind == CommandKind::Quarantine as u8);
+            prelude::peek(seen.message).is_ok_and(|head| head.kind == ClusterCommandKind::Quarantine as u8);
         if is_quarantine
-            && let Ok(Ok(Command::Quarantine(body))) = Frame::read(seen.message).map(|frame| frame.command())
+            && let Ok(Ok(ClusterCommand::Quarantine(body))) =
+                Frame::read(seen.message).map(|frame| frame.cluster_command())
         {
             positions.push(Position { epoch: body.epoch, seq: body.seq, chain: body.chain });
         }

@@ -10,10 +10,10 @@ use engine::{
     RememberedDigests, ReplayRequest,
 };
 use exchange::Exchange;
+use exchange_messages::terms::Side;
 use node::Clock;
 use std::time::Duration;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
-use wire::command::Side;
 use wire::{Digest, Frame, Nanos, Position, Seq};
 
 const FRAMES: usize = 40;

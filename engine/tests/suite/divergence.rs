@@ -12,8 +12,9 @@ use cluster::{
     Dispute, DisputedDigest, Disputes, DivergencePoint, EngineMode, FencedEngine, Message, NodeHeartbeat,
     ReplayFinding, Role,
 };
+use exchange_messages::terms::Side;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
-use wire::command::{Side, Snapshot, SnapshotReason};
+use wire::command::{Snapshot, SnapshotReason};
 use wire::{Digest, Frame, Incarnation, Nanos, NodeId, Position, Term};
 
 const RING: usize = 64;

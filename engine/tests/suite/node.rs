@@ -8,9 +8,10 @@ use app::MARK_EVERY;
 use bus::{Session, StreamKind};
 use cluster::Message;
 use engine::{EngineNode, MatchingThread, ReceivingThread, SharedMatcher};
+use exchange_messages::terms::Side;
 use node::Duty;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
-use wire::command::{Side, Tick};
+use wire::command::Tick;
 use wire::{Digest, Epoch, Event, Frame, Incarnation, Outbound, Position, Rules, Seq, Term};
 
 const RING: usize = 64;

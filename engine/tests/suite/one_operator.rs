@@ -2,14 +2,15 @@
 
 use cluster::{AdminCommand, OperatorPermission, OperatorRequest, Signer};
 use exchange::Exchange;
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::keys::{ApiKey, Scopes, TokenHash, Trusted};
+use exchange_messages::{EventData, ExchangeEvent, ParticipantId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION, act};
-use wire::customers::SessionLogin;
-use wire::keys::{ApiKey, Scopes, TokenHash, Trusted};
-use wire::{Event, EventData, ParticipantId};
+use wire::Event;
 
 fn is_allowed_alone(command: &OwnedCommand) -> bool {
     let may: Vec<_> =
@@ -34,7 +35,7 @@ fn balances(exchange: &Exchange) -> BTreeMap<(u32, u16, u32), i128> {
 /// Whether the event gives someone the means to act for a participant.
 fn gives_access(event: &Event<'_>) -> bool {
     let attached = event.attachments();
-    match (event.data().unwrap(), attached.value::<ApiKey>(), attached.value::<Trusted>()) {
+    match (event.stored().unwrap(), attached.value::<ApiKey>(), attached.value::<Trusted>()) {
         (EventData::SessionAssigned(_), Some(key), _) => {
             key.is_revoked == 0 && !Scopes::READ.includes(key.scopes)
         }
@@ -67,11 +68,11 @@ fn one_operator_alone_changes_no_balance_and_gets_no_access() {
             let events: Vec<_> = frames.iter().map(|bytes| Event::read(bytes).unwrap()).collect();
             // A session without a password cannot log on for any participant.
             let is_disabled = events.last().is_some_and(|last| {
-                matches!(last.data(), Ok(EventData::SessionNamed(_))) && !gives_access(last)
+                matches!(last.stored(), Ok(EventData::SessionNamed(_))) && !gives_access(last)
             });
             assert!(is_disabled || !events.iter().any(gives_access), "seed {seed}: {:?}", step.command);
             // A phase, or the passing of time, can end an auction. Those fills are of the owners' own orders.
-            let has_fills = events.iter().any(|event| matches!(event.data(), Ok(EventData::Filled(_))));
+            let has_fills = events.iter().any(|event| matches!(event.stored(), Ok(EventData::Filled(_))));
             assert!(
                 has_fills || balances(pair.venue.replica.machine()) == before,
                 "seed {seed}: {:?}",

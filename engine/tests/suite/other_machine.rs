@@ -7,13 +7,13 @@ use app::{Decoded, Divergence, EventSink, Executor, Machine, Replica, RestoreErr
 use archive::{SnapshotReader, SnapshotStore};
 use engine::ForkSnapshotWriter;
 use engine_state::snapshots::{self, Unusable};
+use exchange_messages::event::{AdministrationRefused, RejectReason};
 use std::convert::Infallible;
 use std::io::{self, Cursor, Read, Write};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use test_exchange::support::Log;
 use wire::command::{Snapshot, SnapshotReason};
-use wire::event::{AdministrationRefused, RejectReason};
 use wire::{Frame, Incarnation, Nanos, Position, Rules};
 
 const CLUSTER: u64 = 5;

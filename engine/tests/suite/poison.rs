@@ -9,11 +9,14 @@ use crate::harness::history::opening;
 use crate::harness::{NODE, Rig, Setup, TOKEN, position};
 use app::Replica;
 use engine::{PoisonCommand, PoisonInMemory, PoisonStore, ReceivingThread, SharedMatcher};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::{EventData, RejectReason};
+use exchange_messages::terms::Side;
 use node::Duty;
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
-use wire::command::{OperatorAction, Quarantine, Side};
-use wire::event::{EventData, RejectReason};
+use wire::command::Quarantine;
+use wire::operators::OperatorAction;
 use wire::{Digest, Event, Frame, Incarnation, Outbound, Position};
 
 const RING: usize = 64;
@@ -138,7 +141,7 @@ fn an_engine_leaves_out_a_quarantined_command_and_rejects_the_order() {
         let event = Event::read(event).expect("whole");
         assert_eq!({ event.header().session }, ALICE);
         assert!(
-            matches!(event.data(), Ok(EventData::Rejected(body)) if body.reason == RejectReason::Quarantined)
+            matches!(event.stored(), Ok(EventData::Rejected(body)) if body.reason == RejectReason::Quarantined)
         );
     }
 }

@@ -4,10 +4,12 @@ use crate::harness::history::{opening, start_epoch};
 use crate::harness::{NODE, Rig, TOKEN, position};
 use app::Replica;
 use engine::{PoisonCommand, PoisonInMemory, PoisonStore};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::EventData;
+use exchange_messages::terms::Side;
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
-use wire::command::Side;
-use wire::event::{EventData, PublishingEngine};
+use wire::event::PublishingEngine;
 use wire::{Digest, Event, Frame, Position, Seq};
 
 const ORDERS: u64 = 8;
@@ -50,7 +52,7 @@ fn each_order_has_its_own_id_and_cause_although_the_ring_is_shorter_than_the_fra
     let wires = rig.wires.borrow();
     let accepted = wires.repairable.values().filter_map(|bytes| {
         let event = Event::read(bytes).unwrap();
-        let Ok(EventData::Accepted(body)) = event.data() else { return None };
+        let Ok(EventData::Accepted(body)) = event.stored() else { return None };
         Some(({ body.order.order }.0, event.cause()))
     });
     let expected =

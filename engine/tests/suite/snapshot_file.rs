@@ -6,6 +6,8 @@ use archive::{HEAD_LEN, SnapshotFault, SnapshotHead, SnapshotMetadata, SnapshotR
 use engine_state::snapshots::{self, Unusable};
 use exchange::snapshot::SNAPSHOT_VERSION;
 use exchange::{Exchange, Limits, SnapshotError};
+use exchange_messages::event::{EventData, InstrumentDefined};
+use exchange_messages::{AccountId, CurrencyId, ExchangeEvent, InstrumentId, ParticipantId, Symbol};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -15,11 +17,7 @@ use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
 use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::{RulesVersion, Snapshot as TakeSnapshot, SnapshotReason};
-use wire::event::{EventData, InstrumentDefined};
-use wire::{
-    AccountId, CurrencyId, Event, Frame, InstrumentId, NodeId, ParticipantId, Rules, Seq, SessionId, Symbol,
-    prelude,
-};
+use wire::{Event, Frame, NodeId, Rules, Seq, SessionId, prelude};
 
 const CLUSTER: u64 = 0xc1;
 
@@ -102,7 +100,7 @@ fn a_restored_replica_continues_exactly_like_the_original() {
             (other.outbound(), other.stream_state()),
             "frame {at}"
         );
-        if Frame::read(bytes).expect("whole").command().is_ok_and(|command| command.kind().takes_snapshot()) {
+        if wire::command::takes_snapshot(Frame::read(bytes).expect("whole").header().kind) {
             let mark = Mark { at: first.position(), digest: first.digest(), outbound: first.outbound() };
             assert_eq!(first.marks().last(), Some(mark), "a mark stands wherever a snapshot is taken");
             let (head, file) = written(&first);
@@ -320,7 +318,7 @@ impl Defined {
         if event.compact_transfers().is_some() {
             return;
         }
-        match event.data().expect("known") {
+        match event.stored().expect("known") {
             EventData::CurrencyDefined(event) => {
                 self.currencies.insert(event.currency, event.decimals);
             }

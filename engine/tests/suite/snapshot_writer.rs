@@ -6,12 +6,13 @@ use engine::node::SnapshotTaker;
 use engine::{ForkSnapshotWriter, SnapshotOutcome};
 use engine_state::snapshots;
 use exchange::{Exchange, Limits};
+use exchange_messages::terms::Side;
 use node::process::Clock;
 use std::path::Path;
 use std::time::Duration;
 use test_exchange::support::{ACME, ALICE, BOB, LIMITS, TestVenue, cancel, define, logon, order};
 use wire::Nanos;
-use wire::command::{Side, Tick};
+use wire::command::Tick;
 
 const CLUSTER: u64 = 7;
 /// The time after which a test fails.

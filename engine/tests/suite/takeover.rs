@@ -4,10 +4,10 @@
 use crate::harness::history::opening;
 use crate::harness::{CUT_OFF, HOT_HEARTBEAT_INTERVAL, NAMES, NODE, OTHER, Rig, TAKEOVER, TOKEN, position};
 use bus::StreamKind;
+use exchange_messages::terms::Side;
 use node::Duty;
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, order};
-use wire::command::Side;
 use wire::{Epoch, Event, Nanos, NodeId, Outbound, Position, Term};
 
 /// The first frames of a history, and some trades.

@@ -2,8 +2,8 @@
 #![allow(clippy::disallowed_methods, clippy::print_stdout)] // a measurement reads the clock and prints
 
 use book::{Direction, LadderId, OrderStore, Room, Slot};
+use exchange_messages::Qty;
 use std::time::Instant;
-use wire::Qty;
 
 const CALLS: u64 = 4_000_000;
 

@@ -2,8 +2,8 @@
 //! price, and market data publishes it as the indicative price during the call phase.
 
 use crate::{LadderId, Level, OrderStore};
-use wire::terms::Side;
-use wire::{Price, Qty};
+use exchange_messages::terms::Side;
+use exchange_messages::{Price, Qty};
 
 /// The inputs that determine an instrument's auction price.
 #[derive(Clone, Copy, Debug)]

@@ -272,7 +272,7 @@ fn listed(first: u32, all: usize, next: impl Fn(usize) -> Option<u32>) -> usize 
 mod tests {
     use super::*;
     use crate::{Direction, Room};
-    use wire::Qty;
+    use exchange_messages::Qty;
 
     /// Three orders on two levels, and a vacant slot.
     fn store() -> OrderStore<()> {

@@ -2,8 +2,8 @@
 //! levels from one shared slab.
 
 use crate::{LadderId, NONE, RESERVED, Slot};
+use exchange_messages::Qty;
 use memory::ReservedVec;
-use wire::Qty;
 
 /// The queue of orders at one price on one ladder, with their total quantities. A level exists only while it
 /// has orders.

@@ -8,8 +8,8 @@
 use crate::level::{Level, Levels};
 use crate::pages::{Ladder, Lookup, Pages};
 use crate::{Direction, KEY_LIMIT, LadderId, NONE, RESERVED, Room, Slot};
+use exchange_messages::Qty;
 use memory::{ReservedVec, prefetch};
-use wire::Qty;
 
 /// The sentinel in `HotOrder::level` for an order that is not on a ladder.
 pub(crate) const OFF: u32 = NONE;

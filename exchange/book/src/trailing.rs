@@ -11,10 +11,10 @@
 //! | `follow` | the logarithm of the number of groups, for each group that it merges. An entry adds one group at most |
 //! | `insert`, `remove`, `pop_reached` | the logarithm of the number of stops; amortized for `insert` |
 
+use exchange_messages::stops::{MovedStop, Trail};
+use exchange_messages::terms::Side;
+use exchange_messages::{OrderId, Price};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::stops::{MovedStop, Trail};
-use wire::terms::Side;
-use wire::{OrderId, Price};
 
 /// The stops with the shortest distance in some range, as (distance, index): one among those whose distance is
 /// in ticks, and one among those in basis points. Which of the two is nearer depends on the best price.

@@ -2,11 +2,11 @@
 
 use crate::session::later;
 use crate::{Weekdays, Zone};
+use exchange_messages::terms::Phase;
 use jiff::civil::{Date, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use wire::Nanos;
-use wire::terms::Phase;
 
 const DAY_SECONDS: i32 = 86_400;
 /// How many days to search for the next or previous scheduled phase change or end of day. No exchange stays
@@ -73,7 +73,7 @@ enum DailyHours {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingDay {
     /// Its date.
-    pub date: wire::calendar::Date,
+    pub date: exchange_messages::calendar::Date,
     /// The start of the day, inclusive.
     pub begin: Nanos,
     /// The end of the day, exclusive.
@@ -298,15 +298,15 @@ impl TradingCalendar {
 
     /// The trading day for `date`, or `None` if the date is invalid.
     #[must_use]
-    pub fn day_of(&self, date: wire::calendar::Date) -> Option<TradingDay> {
-        let wire::calendar::Date { year, month, day } = date;
+    pub fn day_of(&self, date: exchange_messages::calendar::Date) -> Option<TradingDay> {
+        let exchange_messages::calendar::Date { year, month, day } = date;
         let (year, month, day) = (i16::try_from(year), i8::try_from(month), i8::try_from(day));
         Some(self.day(Date::new(year.ok()?, month.ok()?, day.ok()?).ok()?))
     }
 
     fn day(&self, date: Date) -> TradingDay {
         let wide = "dates of nanoseconds lie between 1970 and 2555";
-        let written = wire::calendar::Date {
+        let written = exchange_messages::calendar::Date {
             year: u16::try_from(date.year()).expect(wide),
             month: date.month().unsigned_abs(),
             day: date.day().unsigned_abs(),

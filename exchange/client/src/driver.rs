@@ -8,6 +8,7 @@ use crate::session::nanos;
 use crate::{
     Answer, Config, Connector, Error, OperationResult, Operations, Output, Report, Request, Session, Stream,
 };
+use exchange_messages::InstrumentId;
 use sbe::contracts::{ContractTerms, ContractsRequest};
 use sbe::markets::{Market, MarketsRequest};
 use sbe::session::{ReferenceData, ReferenceDataRequest};
@@ -20,7 +21,7 @@ use std::time::{Duration, SystemTime};
 use tokio::io::ReadBuf;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep, timeout};
-use wire::{InstrumentId, Nanos};
+use wire::Nanos;
 
 /// The timeout for connecting, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -4,7 +4,7 @@
 //!
 //! ```no_run
 //! use client::{Client, Config, Gateways, Operation, Outcome};
-//! use wire::Money;
+//! use exchange_messages::Money;
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let gateways = Gateways::new(["127.0.0.1:9878", "127.0.0.1:9879"]);
@@ -45,6 +45,7 @@ mod session;
 
 pub use answer::{Answer, Error, OperationResult, Report, Request};
 pub use driver::Client;
+pub use exchange_messages::attributes;
 pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
 pub use sbe;
@@ -64,4 +65,3 @@ pub use sbe::quotes::{
 pub use sbe::session::{ReferenceData, RejectCode};
 pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 pub use session::{Config, Output, Session};
-pub use wire::attributes;

@@ -1,9 +1,10 @@
 //! Encodes the operations of one ledger request, and records the size of each chain of linked operations. A
 //! chain executes atomically, so a request may be split into batches only between chains.
 
+use exchange_messages::batch;
+use exchange_messages::batch::{MAX_OPERATIONS, MAX_OPERATIONS_LEN};
 use sbe::ledger::{EncodedLedgerBatch, LedgerBatch, Operation};
 use sbe::{MAX_MESSAGE_LEN, Message};
-use wire::batch::{self, MAX_OPERATIONS, MAX_OPERATIONS_LEN};
 
 /// Which message carries the operations: `LedgerBatch` (SBE fields) or `EncodedLedgerBatch` (log encoding).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl Size {
 /// A list of ledger operations that are executed in order. The list can have any length, because the client
 /// splits it into as many batches as needed.
 ///
-/// Collect it from [`Operation`]s, or from `wire::batch::Operation`s, which use the log's encoding.
+/// Collect it from [`Operation`]s, or from `exchange_messages::batch::Operation`s, which use the log's encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operations {
     pub(crate) form: Form,

@@ -6,6 +6,7 @@
 
 use crate::operations::{Operations, Size};
 use crate::{Answer, Config, Error, OperationResult, Output, Request};
+use exchange_messages::event::RejectReason;
 use sbe::ledger::LedgerResults;
 use sbe::orders::ExecutionReport;
 use sbe::session::{Reject, RejectCode};
@@ -13,7 +14,6 @@ use sbe::{Connection, MAX_MESSAGE_LEN, Text};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use wire::Nanos;
-use wire::event::RejectReason;
 
 /// Once this many batches are in flight, a partly filled batch waits for more operations.
 const EAGER_BATCHES: usize = 4;

@@ -7,12 +7,12 @@
 
 use crate::requests::Requests;
 use crate::{Answer, Error, OperationResult, Operations, Report, Request};
+use exchange_messages::terms::CancelWhen;
 use sbe::markets::PhaseSubscription;
 use sbe::session::{Heartbeat, Logon, Logout, RejectCode};
 use sbe::{Connection, GatewayMessage, Text};
 use std::sync::Arc;
 use std::time::Duration;
-use wire::terms::CancelWhen;
 use wire::{Nanos, SessionId};
 use zeroize::{Zeroize, Zeroizing};
 
@@ -227,7 +227,7 @@ impl<T> Session<T> {
             heartbeat_seconds: *heartbeat_seconds,
             cancel_when: cancel.map(|(when, _)| when),
             cancel_after_ms: cancel.map_or(0, |(_, after)| after),
-            token_proof: if token.is_empty() { [0; 32] } else { wire::keys::token_proof(token) },
+            token_proof: if token.is_empty() { [0; 32] } else { exchange_messages::keys::token_proof(token) },
             comp_id: comp_id.as_str().into(),
             password: password.as_slice().into(),
         };

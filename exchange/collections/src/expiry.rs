@@ -1,8 +1,9 @@
 //! A min-heap of expiry times, for good-till-date orders and for holds with a timeout. Each order or hold
 //! stores its heap position, so one that ends early can be removed without a search.
 
+use exchange_messages::OrderId;
 use memory::ReservedVec;
-use wire::{Nanos, OrderId};
+use wire::Nanos;
 
 /// An order's position in the heap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,7 +118,7 @@ mod tests {
         let mut random = SmallRng::seed_from_u64(5);
         let mut all = Vec::new();
         for number in 0..400 {
-            let slot = orders.insert(Timer::NONE, wire::Qty(1), wire::Qty(1), 0);
+            let slot = orders.insert(Timer::NONE, exchange_messages::Qty(1), exchange_messages::Qty(1), 0);
             let expiry = Expiry { at: Nanos(random.random_range(0..50)), order: OrderId(number), slot };
             all.push(expiry);
             expiries.insert(expiry, |slot, timer| *orders.order_mut(slot) = timer);

@@ -4,11 +4,11 @@ use crate::raw::{self, File};
 use ::calendar::{
     ResetPolicy, SessionHours, SessionSchedule, Time, TradingCalendar, TradingHours, Weekdays, Zone,
 };
+use exchange_messages::InstrumentId;
+use exchange_messages::auction::PriceControls;
 use node::ConfigurationError;
 use node::configuration::SourceFile;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::InstrumentId;
-use wire::auction::PriceControls;
 
 pub(super) fn calendar(
     source: &SourceFile<'_>,

@@ -5,12 +5,13 @@
 //! Entries are therefore looked up in indexes: a linear search for each one would stall a large market.
 
 use crate::{AccountEntry, CurrencyEntry, Definitions, FoundingCommand, SessionEntry, Venue};
+use exchange_messages::command::NameSession;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{EngineLimit, InstrumentTerms, Permission, Purpose, RiskLimits};
+use exchange_messages::{AccountId, CompId, CurrencyId, InstrumentId, ParticipantId};
 use std::collections::BTreeMap;
 use std::fmt;
-use wire::command::{EngineLimit, NameSession};
-use wire::market::MarketTerms;
-use wire::terms::{InstrumentTerms, Permission, Purpose, RiskLimits};
-use wire::{AccountId, CompId, CurrencyId, InstrumentId, ParticipantId, SessionId};
+use wire::SessionId;
 
 /// An entry of the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -456,7 +457,7 @@ fn changed_term(
 fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8) -> Option<String> {
     let values = |market: &MarketTerms| {
         [
-            ("tick", market.tick_at(wire::Price(0)).to_string()),
+            ("tick", market.tick_at(exchange_messages::Price(0)).to_string()),
             ("lot", quantity(market.lot.0, decimals)),
             ("maker_fee_ppm", { market.fees(0).maker }.to_string()),
             ("taker_fee_ppm", { market.fees(0).taker }.to_string()),

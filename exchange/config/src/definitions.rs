@@ -2,14 +2,15 @@
 //! be compared with the configuration.
 
 use crate::{CurrencyEntry, Venue};
-use std::collections::BTreeMap;
-use wire::Attachments;
-use wire::market::MarketTerms;
-use wire::terms::{Bands, InstrumentTerms, LeadMarketMaker, Permission, RiskLimits};
-use wire::{
+use exchange_messages::keys::KeyId;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{Bands, InstrumentTerms, LeadMarketMaker, Permission, RiskLimits};
+use exchange_messages::{
     AccountId, Command, CompId, CurrencyCode, CurrencyId, EventData, InstrumentId, ParticipantId,
-    ParticipantName, SessionId,
+    ParticipantName,
 };
+use std::collections::BTreeMap;
+use wire::{Attachments, SessionId};
 
 /// The reference data defined in the log. A node builds it from all events, or from a snapshot and the events
 /// after it. A sequencer builds it from commands instead.
@@ -54,11 +55,15 @@ impl Definitions {
             EventData::SessionAssigned(assigned) if !assigned.session.is_key() => {
                 self.assign(assigned.session, assigned.participant);
             }
-            EventData::SessionNamed(named) => self.set_comp_id(named.session, named.comp_id),
+            EventData::SessionNamed(named) | EventData::LoginChanged(named, _) => {
+                self.set_comp_id(named.session, named.comp_id)
+            }
             EventData::InstrumentDefined(defined) if !{ defined.terms.instrument }.is_contract() => {
                 self.instruments.insert({ defined.terms }.instrument, defined.terms);
             }
-            EventData::BandsChanged(changed) => self.set_bands(changed.instrument, changed.bands),
+            EventData::BandsChanged(changed)
+            | EventData::MarketChanged(changed)
+            | EventData::UnfundedBuysChanged(changed, _) => self.set_bands(changed.instrument, changed.bands),
             EventData::LeadChanged(changed) => self.set_lead(changed.instrument, changed.lead),
             EventData::LimitsChanged(changed) if !{ changed.instrument }.is_contract() => {
                 self.limits.insert((changed.account, changed.instrument), changed.limits);

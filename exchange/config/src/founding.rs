@@ -2,12 +2,13 @@
 //! participants, accounts, sessions and instruments in the log.
 
 use crate::{Entry, Venue};
-use wire::command::{
-    AssignSession, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, EngineLimit,
-    MoveMoney, MoveShares, RaiseLimit, SetDropCopy, SetLimits, SetPermission, SetVerification,
+use exchange_messages::command::{
+    AssignSession, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, MoveMoney, MoveShares,
+    RaiseLimit, SetDropCopy, SetLimits, SetPermission, SetVerification,
 };
+use exchange_messages::terms::{DropCopy, EngineLimit, Transfer, Verification};
 use wire::frame::{self, Origin};
-use wire::terms::{DropCopy, OperatorAction, Transfer, Verification};
+use wire::operators::OperatorAction;
 use wire::{AttachmentBuffer, MAX_FRAME_LEN, OperatorName, ReasonText};
 
 /// One of the commands that initialize a new exchange.

@@ -3,12 +3,14 @@
 use super::market::{CurrencyEntry, ParticipantEntry};
 use crate::parse_scaled;
 use crate::raw::{self, File};
+use exchange_messages::market::{Fees, MarketTerms, TickBand};
+use exchange_messages::terms::{
+    Bands, Checks, InstrumentTerms, LeadMarketMaker, MAX_QUANTITY_DECIMALS, Phase, Purpose,
+};
+use exchange_messages::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 use node::ConfigurationError;
 use node::configuration::{SourceFile, ascii};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::market::{Fees, MarketTerms, TickBand};
-use wire::terms::{Bands, Checks, InstrumentTerms, LeadMarketMaker, MAX_QUANTITY_DECIMALS, Phase, Purpose};
-use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 
 /// The largest tick, lot and price.
 const MAX_VALUE: u64 = 1 << 40;

@@ -2,10 +2,11 @@
 
 use crate::Venue;
 use ::calendar::SessionSchedule;
-use wire::terms::{CancelOnDisconnect, MassScope, Permission, RiskLimits};
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty, SessionId,
+use exchange_messages::terms::{CancelOnDisconnect, MassScope, Permission, RiskLimits};
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
 };
+use wire::SessionId;
 
 /// One currency.
 #[derive(Clone, Copy, Debug)]

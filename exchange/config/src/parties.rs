@@ -9,16 +9,18 @@ use super::market::{
 use crate::parse_scaled;
 use crate::raw::{self, File};
 use ::calendar::SessionSchedule;
+use exchange_messages::terms::{
+    CancelOnDisconnect, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits,
+};
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
+};
 use node::ConfigurationError;
 use node::configuration::{COMP_ID_RULE, is_comp_id};
 use node::configuration::{SourceFile, ascii};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
-use wire::terms::{CancelOnDisconnect, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits};
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, ParticipantName, Qty,
-    SessionId,
-};
+use wire::{Nanos, SessionId};
 
 /// The maximum number of decimal places of a currency.
 const MAX_DECIMALS: u8 = 18;

@@ -2,12 +2,13 @@
 
 use crate::parse_scaled;
 use crate::raw::{self, File};
+use exchange_messages::InstrumentId;
+use exchange_messages::auction::{Corridor, PriceControls};
 use node::ConfigurationError;
 use node::configuration::SourceFile;
 use node::quantity::Duration;
 use std::collections::BTreeMap;
-use wire::auction::{Corridor, PriceControls};
-use wire::{InstrumentId, Nanos};
+use wire::Nanos;
 
 /// The default length of the auction call phase after a volatility interruption.
 const INTERRUPTION_MS: u32 = 120_000;

@@ -552,7 +552,7 @@ pub(crate) struct FeeTier {
     pub(crate) taker_fee_ppm: i32,
 }
 
-/// Enums that are spelt in kebab case in the file and convert into those of [`wire::terms`].
+/// Enums that are spelt in kebab case in the file and convert into those of [`exchange_messages::terms`].
 macro_rules! words {
     ($name:ident { $($(#[$default:meta])? $variant:ident,)* }) => {
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -561,7 +561,7 @@ macro_rules! words {
             $($(#[$default])? $variant,)*
         }
 
-        impl From<$name> for wire::terms::$name {
+        impl From<$name> for exchange_messages::terms::$name {
             fn from(word: $name) -> Self {
                 match word {
                     $($name::$variant => Self::$variant,)*

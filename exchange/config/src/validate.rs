@@ -5,9 +5,9 @@ use crate::instruments::{instruments, markets};
 use crate::price_controls::price_controls;
 use crate::web::web;
 use crate::{EngineLimits, Ids, Venue, parties, raw};
+use exchange_messages::ParticipantId;
 use node::configuration::SourceFile;
 use node::{Configuration, ConfigurationError};
-use wire::ParticipantId;
 
 /// The number of frames that the first epoch needs besides the founding commands, which define the configured
 /// market: one each to start the epoch, set the rules version and open the epoch.

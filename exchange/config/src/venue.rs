@@ -2,12 +2,12 @@
 
 use crate::{AccountEntry, CurrencyEntry, ParticipantEntry, SessionEntry, SessionLimits, WebSettings};
 use ::calendar::{SessionSchedule, TradingCalendar, Zone};
+use exchange_messages::auction::PriceControls;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{EngineLimit, InstrumentTerms, SelfTrade};
+use exchange_messages::{InstrumentId, ParticipantId};
 use node::configuration::ApplicationSettings;
 use std::collections::BTreeMap;
-use wire::auction::PriceControls;
-use wire::market::MarketTerms;
-use wire::terms::{EngineLimit, InstrumentTerms, SelfTrade};
-use wire::{InstrumentId, ParticipantId};
 
 /// What `cluster.toml` says about the exchange.
 #[derive(Clone, Debug)]

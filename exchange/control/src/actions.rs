@@ -7,14 +7,16 @@ mod phrases;
 
 pub use commands::{describe_command, kind_of, kinds};
 
-use phrases::{Phrases, add_currency, login};
-use wire::contracts::{Contract, ContractEvent};
-use wire::operators::{Balance, Debt, Echo};
-use wire::terms::{InstrumentTerms, OperatorAction};
-use wire::{
-    AccountId, AnyCommand, AttachmentKind, Attachments, CurrencyCode, CurrencyId, Event, EventData,
-    ExtraCommand, ExtraEvent, InstrumentId, Money, ParticipantId, Qty, SessionId,
+use exchange_messages::contracts::Contract;
+use exchange_messages::operators::{Balance, Debt, Echo};
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{
+    AccountId, AttachmentKind, Command, CurrencyCode, CurrencyId, EventData, ExchangeEvent, InstrumentId,
+    Money, ParticipantId, Qty,
 };
+use phrases::{Phrases, add_currency, login};
+use wire::operators::OperatorAction;
+use wire::{Attachments, Event, SessionId};
 
 /// Resolves the log's numeric ids for display. Where a lookup returns `None`, the raw number is shown.
 pub trait Names {
@@ -29,7 +31,7 @@ pub trait Names {
     /// The CompID of a session.
     fn session(&self, id: SessionId) -> Option<String>;
     /// The instrument of a trade.
-    fn traded_instrument(&self, trade: wire::TradeId) -> Option<InstrumentId>;
+    fn traded_instrument(&self, trade: exchange_messages::TradeId) -> Option<InstrumentId>;
 }
 
 /// Describes the operator action that an event reports, or returns `None` if it reports none. The second
@@ -40,13 +42,8 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
     if event.header().copied().is_some() {
         return None;
     }
-    if let Some(ContractEvent::ContractChanged(body)) = event.contract() {
-        return Some((say.contract_changed(body)?, body.act));
-    }
-    if let Some(extra) = event.extra() {
-        return describe_extra(extra, &say);
-    }
     Some(match event.data().ok()? {
+        EventData::ContractChanged(body) => (say.contract_changed(body)?, body.act),
         EventData::RulesActivated(body) => (format!("activate rules {}", { body.rules }), unnamed),
         EventData::CurrencyDefined(body) => (add_currency(body.code, body.decimals), unnamed),
         EventData::InstrumentDefined(body) => match say.attached.value() {
@@ -113,31 +110,23 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::LimitRaised(body) => {
             (format!("raise the limit {} to {}", body.limit.name(), { body.value }), body.act)
         }
-        EventData::DayEnded(body) => ("end the trading day".to_owned(), body.act),
-        _ => return None,
-    })
-}
-
-fn describe_extra(event: ExtraEvent<'_>, say: &Phrases<'_>) -> Option<(String, OperatorAction)> {
-    let unnamed = OperatorAction::default();
-    Some(match event {
-        ExtraEvent::KeyChanged(body, key) => {
-            (say.key(&format!("API key {}", { body.session }), body.participant, &key), unnamed)
+        EventData::KeyChanged(body, key) => {
+            (say.key(&format!("API key {}", { body.session }), body.participant, key), unnamed)
         }
-        ExtraEvent::TrustChanged(body, token) => (say.trust(body.session, token), unnamed),
-        ExtraEvent::LoginChanged(body, how) => (login(&body.comp_id.to_string(), how), unnamed),
-        ExtraEvent::FeeTierChanged(body, tier) => (say.tier(body.participant, tier), body.act),
-        ExtraEvent::LedgerRightsChanged(body, rights) => {
+        EventData::TrustChanged(body, &token) => (say.trust(body.session, token), unnamed),
+        EventData::LoginChanged(body, &how) => (login(&body.comp_id.to_string(), how), unnamed),
+        EventData::FeeTierChanged(body, tier) => (say.tier(body.participant, tier), body.act),
+        EventData::LedgerRightsChanged(body, rights) => {
             (format!("give {} {rights}", say.participant(body.participant)), body.act)
         }
-        ExtraEvent::MarketChanged(body) => (say.market(body.instrument), body.act),
-        ExtraEvent::DebtsReported(body, _) => (describe_debts(say.attached, say.names), body.act),
+        EventData::MarketChanged(body) => (say.market(body.instrument), body.act),
+        EventData::DebtsReported(body, _) => (describe_debts(say.attached, say.names), body.act),
         // The instrument's definition has described the listing, with the attachments that this event lacks.
-        ExtraEvent::Executed(ExtraCommand::ListContract(_)) => return None,
-        ExtraEvent::Executed(command) => {
-            let command = AnyCommand::Extra(command);
+        EventData::Executed(_, Command::ListContract(_)) => return None,
+        EventData::Executed(_, command) => {
             (describe_command(&command, say.attached, say.names)?, command.act()?)
         }
+        EventData::DayEnded(body) => ("end the trading day".to_owned(), body.act),
         _ => return None,
     })
 }

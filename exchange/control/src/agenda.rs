@@ -12,14 +12,15 @@ use crate::defined::{Defined, encode};
 use app::{Agenda, Logged, OwnCommand, Takeover};
 use calendar::{CalendarStep, ScheduledStep, TradingCalendar};
 use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{EndDay, NameSession, SetCustomerTerms, SetMaxOrderAge, SetPhase};
+use exchange_messages::customers::CustomerTerms;
+use exchange_messages::terms::Phase;
+use exchange_messages::{InstrumentId, ParticipantId};
 use node::Configuration;
 use std::collections::VecDeque;
-use wire::ParticipantId;
-use wire::attachment::KeepPhases;
-use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
-use wire::customers::CustomerTerms;
-use wire::extra::{SetCustomerTerms, SetMaxOrderAge};
-use wire::{InstrumentId, Nanos, OperatorName, ReasonText, Rules};
+use wire::operators::OperatorAction;
+use wire::{Nanos, OperatorName, ReasonText, Rules};
 
 /// The maximum number of individual warnings for each kind of mismatch between the configuration and the log.
 const MOST_NAMED: usize = 20;
@@ -69,7 +70,7 @@ impl Agenda for ExchangeAgenda {
             self.configuration.venue().founding().into_iter().map(|founding| self.definition(time, founding));
         let customers = self.configuration.venue().customer_self_trade.map(|self_trade| {
             let terms = CustomerTerms { self_trade, ..CustomerTerms::UNSET };
-            OwnCommand::of_extra(&SetCustomerTerms {
+            OwnCommand::of(&SetCustomerTerms {
                 participant: ParticipantId(0),
                 terms,
                 act: OperatorAction::default(),
@@ -122,7 +123,7 @@ impl Agenda for ExchangeAgenda {
         let has_turn = self.additions.is_empty() && uncommitted < limit;
         if has_turn && self.max_order_age != Some(max_order_age) {
             self.max_order_age = Some(max_order_age);
-            return Some(vec![OwnCommand::of_extra(&SetMaxOrderAge { limit: max_order_age })]);
+            return Some(vec![OwnCommand::of(&SetMaxOrderAge { limit: max_order_age })]);
         }
         // `NameSession` commands can be numerous and no client waits for them, so issue them only while the
         // window of uncommitted commands is less than half full.
@@ -241,7 +242,9 @@ mod tests {
     fn limits_set(agenda: &mut ExchangeAgenda) -> Vec<OwnCommand> {
         agenda.begin(Nanos(1), Takeover { adopted: &[], rules: Rules::FLOOR, founded: 0, since: Nanos(1) });
         let commands = std::iter::from_fn(|| agenda.poll_commands(Nanos(1), 0, 100)).flatten();
-        commands.filter(|command| command.kind == wire::ExtraCommandKind::SetMaxOrderAge as u8).collect()
+        commands
+            .filter(|command| command.kind == exchange_messages::CommandKind::SetMaxOrderAge as u8)
+            .collect()
     }
 
     fn agenda() -> ExchangeAgenda {
@@ -263,8 +266,8 @@ mod tests {
     #[test]
     fn a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
         let mut agenda = agenda();
-        let own = OwnCommand::of_extra(&SetMaxOrderAge { limit: agenda.configuration.timing.max_order_age });
-        let other = OwnCommand::of_extra(&SetMaxOrderAge { limit: Nanos(7) });
+        let own = OwnCommand::of(&SetMaxOrderAge { limit: agenda.configuration.timing.max_order_age });
+        let other = OwnCommand::of(&SetMaxOrderAge { limit: Nanos(7) });
         for OwnCommand { kind, body, .. } in [other, own.clone()] {
             assert_eq!(limits_set(&mut agenda), std::slice::from_ref(&own));
             agenda.handle_committed(&Logged::Administration { kind, body: body.into(), is_own: true });

@@ -60,10 +60,10 @@ impl CalendarSteps {
 mod tests {
     use super::*;
     use calendar::{CalendarStep, TradingHours, Weekdays, Zone, parse_time};
+    use exchange_messages::terms::Phase;
     use proptest::prelude::*;
     use sequencer::Stamper;
     use wire::command::Tick;
-    use wire::terms::Phase;
     use wire::{Epoch, Frame, NodeId, Position, Seq};
 
     const HOUR: u64 = 3_600 * Nanos::SECOND.0;

@@ -2,23 +2,25 @@
 //! themselves: the console from the configuration, and the API from the log.
 
 use cluster::AdminCommand;
-use wire::batch::MovementId;
-use wire::command::{
-    BustTrade, CorrectTrade, MassCancelFor, MoveMoney, MoveShares, RaiseLimit, SetAccountStatus, SetPhase,
-    SetTrading, SetVerification,
+use exchange_messages::batch::MovementId;
+use exchange_messages::command::{
+    BustTrade, CorrectTrade, CreateKey, MassCancelFor, MoveMoney, MoveShares, RaiseLimit, RevokeKey,
+    SetAccountStatus, SetFeeTier, SetMarket, SetPhase, SetReference, SetTrading, SetVerification,
+    TrustSession,
 };
-use wire::extra::{CreateKey, RevokeKey, SetFeeTier, SetMarket, SetReference, TrustSession};
-use wire::keys::{Scopes, TokenHash};
-use wire::market::{MAX_FEE_TIERS, MinimumValue};
-use wire::operators::UnlessDebt;
-use wire::terms::{
-    AccountStatus, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, OperatorAction, Overdraft, Phase,
-    Trading, Transfer, Verification,
+use exchange_messages::keys::{Scopes, TokenHash};
+use exchange_messages::market::{MAX_FEE_TIERS, MinimumValue};
+use exchange_messages::operators::UnlessDebt;
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{
+    AccountStatus, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, Overdraft, Phase, Trading, Transfer,
+    Verification,
 };
-use wire::{
-    AccountId, AttachmentBuffer, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty,
-    SessionId, TradeId,
+use exchange_messages::{
+    AccountId, ClOrdId, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty, TradeId,
 };
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Nanos, SessionId};
 
 /// An input field that failed validation.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -101,7 +103,7 @@ pub fn move_shares(
 /// Sets the price from which an instrument's collar and corridors are measured.
 #[must_use]
 pub fn set_reference(instrument: InstrumentId, price: Price, act: OperatorAction) -> AdminCommand {
-    AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act })
+    AdminCommand::of(&SetReference { instrument, reserved: [0; 4], price, act })
 }
 
 /// Corrects a trade, or busts it if `correction` is `None`. With `unless_debt`, the engine rejects the
@@ -117,13 +119,13 @@ pub fn change_trade(
         Some((price, qty)) => AdminCommand::of(&CorrectTrade { trade, price, qty, act }),
         None => AdminCommand::of(&BustTrade { trade, act }),
     };
-    if unless_debt { command.with_value(&UnlessDebt(1)) } else { command }
+    if unless_debt { command.with_value(&exchange_schema::ExchangeSchema, &UnlessDebt(1)) } else { command }
 }
 
 /// Sets the fee tier that applies to a participant's new orders.
 pub fn set_fee_tier(participant: ParticipantId, tier: u8, act: OperatorAction) -> Checked {
     require(usize::from(tier) < MAX_FEE_TIERS, "tier", format!("it must be below {MAX_FEE_TIERS}"))?;
-    Ok(AdminCommand::of_extra(&SetFeeTier { participant, tier, act }))
+    Ok(AdminCommand::of(&SetFeeTier { participant, tier, act }))
 }
 
 /// Stops or resumes trading for a participant.
@@ -155,17 +157,20 @@ pub fn set_account_status(
 
 /// Voids the hold with this id that a customer placed on its `account`.
 pub fn void_hold(account: &str, hold: &str, act: OperatorAction) -> Checked {
-    let invalid =
-        |field, error: wire::strings::IdError| InvalidField { field, reason: format!("it {error}") };
-    let command = wire::extra::VoidHold {
-        account: wire::AccountName::key_of(account.as_bytes()).map_err(|error| invalid("account", error))?,
+    let invalid = |field, error: exchange_messages::strings::IdError| InvalidField {
+        field,
+        reason: format!("it {error}"),
+    };
+    let command = exchange_messages::command::VoidHold {
+        account: exchange_messages::AccountName::key_of(account.as_bytes())
+            .map_err(|error| invalid("account", error))?,
         hold: ClOrdId::key_of(hold.as_bytes()).map_err(|error| invalid("hold", error))?,
         act,
     };
     let mut strings = AttachmentBuffer::default();
     strings.add_string(account.as_bytes());
     strings.add_string(hold.as_bytes());
-    Ok(AdminCommand::of_extra(&command).with(strings.get()))
+    Ok(AdminCommand::of(&command).with(strings.get()))
 }
 
 /// Sets the trading phase of one instrument, or of all with `InstrumentId::ALL`.
@@ -177,7 +182,7 @@ pub fn set_phase(instrument: InstrumentId, phase: Phase, act: OperatorAction) ->
 /// Changes the instrument parameters given in `terms`, such as ticks, lot size and fees.
 #[must_use]
 pub fn set_market(instrument: InstrumentId, terms: &AttachmentBuffer, act: OperatorAction) -> AdminCommand {
-    AdminCommand::of_extra(&SetMarket { instrument, act }).with(terms.get())
+    AdminCommand::of(&SetMarket { instrument, act }).with(terms.get())
 }
 
 /// Cancels the orders of the session, account, participant or instrument whose id is `subject`.
@@ -201,17 +206,17 @@ pub fn create_key(
     token: TokenHash,
     act: OperatorAction,
 ) -> AdminCommand {
-    AdminCommand::of_extra(&CreateKey { participant, scopes, reserved: [0; 3], expires, token, act })
+    AdminCommand::of(&CreateKey { participant, scopes, reserved: [0; 3], expires, token, act })
 }
 
 /// Revokes an API key.
 #[must_use]
 pub fn revoke_key(key: SessionId, act: OperatorAction) -> AdminCommand {
-    AdminCommand::of_extra(&RevokeKey { key, reserved: [0; 4], act })
+    AdminCommand::of(&RevokeKey { key, reserved: [0; 4], act })
 }
 
 /// Lets a session with this token act for all API keys.
 #[must_use]
 pub fn trust_session(session: SessionId, token: TokenHash, act: OperatorAction) -> AdminCommand {
-    AdminCommand::of_extra(&TrustSession { session, reserved: [0; 4], token, act })
+    AdminCommand::of(&TrustSession { session, reserved: [0; 4], token, act })
 }

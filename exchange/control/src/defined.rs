@@ -2,11 +2,9 @@
 
 use app::{Logged, OwnCommand};
 use exchange_config::{Definitions, FoundingCommand};
+use exchange_messages::{Command, ExchangeEvent};
 use wire::frame::{FRAME_HEADER_LEN, Origin};
-use wire::{
-    AttachmentBuffer, Command, Event, ExtraCommand, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq,
-    prelude,
-};
+use wire::{AttachmentBuffer, Event, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq, prelude};
 
 /// The reference data (instruments, accounts and so on) that the log has defined up to some position. It is
 /// built only from the log's frames, or from a snapshot and the frames after it.
@@ -43,11 +41,9 @@ impl Defined {
             && let Ok(command) = Command::read(*kind, body)
         {
             self.definitions.handle_command(&command);
-        }
-        if let Logged::Administration { kind, body, .. } = frame
-            && let Ok(ExtraCommand::SetMaxOrderAge(command)) = ExtraCommand::read(*kind, body)
-        {
-            self.max_order_age = Some(command.limit);
+            if let Command::SetMaxOrderAge(command) = command {
+                self.max_order_age = Some(command.limit);
+            }
         }
         match frame {
             Logged::Administration { is_own: true, .. } => self.last.push(frame.clone()),
@@ -80,9 +76,9 @@ pub fn encode(founding: &FoundingCommand) -> OwnCommand {
         received: Nanos(0),
     };
     let length = founding.write(&mut frame, origin);
-    let kind = wire::frame::kind_of(&frame).expect("it was just written");
+    let kind = wire::frame::header_of(&frame).expect("it was just written").kind;
     OwnCommand {
-        kind: kind as u8,
+        kind,
         body: frame[FRAME_HEADER_LEN..length].into(),
         attachments: AttachmentBuffer::default(),
     }

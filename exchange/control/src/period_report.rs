@@ -3,8 +3,9 @@
 
 use crate::trial_balance::{Asset, COLUMNS, Group, Row, TrialBalance};
 use decimals::amount::format;
+use exchange_messages::{AccountId, InstrumentId};
 use std::collections::{BTreeMap, VecDeque};
-use wire::{AccountId, InstrumentId, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 /// A report lists at most this many late postings, the most recently booked ones. It counts all of them.
 pub const MAX_LATE_POSTINGS: usize = 1_000;

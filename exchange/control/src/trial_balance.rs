@@ -3,8 +3,8 @@
 //! The caller adds each account, and the house accounts as it has recorded them from deposits and fees. Nothing is
 //! derived from the other side, so a total is zero only if the entries balance.
 
+use exchange_messages::{CurrencyId, InstrumentId};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{CurrencyId, InstrumentId};
 
 /// Customers choose names, and so could make any number of groups. Further ones share [`Group::LeftOut`].
 const MAX_GROUPS: usize = 1_000;

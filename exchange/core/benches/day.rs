@@ -7,6 +7,11 @@
 mod flow;
 
 use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::Checks;
+use exchange_messages::{ClOrdId, Command, CommandExtension, EventData, ExchangeEvent, OrderId};
 use flow::{CLIENTS, CommandReceiver, Flow, FlowCommand, Mix, REALISTIC};
 use identifiers::{Directory, DiskFile, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds};
 use rustix::time::{ClockId, clock_gettime};
@@ -15,13 +20,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
-use wire::command::{Checks, NewOrder, RulesVersion};
-use wire::event::{self, PublishingEngine, RejectReason};
-use wire::extension::{ChangeIdCheck, IdCheck};
-use wire::{
-    ClOrdId, Command, CommandBody, CommandExtension, Epoch, Event, EventData, Incarnation, Nanos, NodeId,
-    OrderId, Position, Rules, Seq, SessionId,
-};
+use wire::command::RulesVersion;
+use wire::event::PublishingEngine;
+use wire::{CommandBody, Epoch, Event, Incarnation, Nanos, NodeId, Position, Rules, Seq, SessionId, event};
 
 /// Commands that are looked up, then executed, then added to the index.
 const BATCH: usize = 10_000;
@@ -87,7 +88,7 @@ impl Engine {
 
 impl CommandReceiver for Engine {
     fn receive<B: CommandBody>(&mut self, body: &B) {
-        let command = Command::read(B::KIND as u8, body.as_bytes());
+        let command = Command::read(B::KIND, body.as_bytes());
         self.apply(command.expect("the kind is the body's own"), None);
     }
 }
@@ -215,7 +216,7 @@ fn repeat(
     engine.apply(Command::NewOrder(first), ids);
     let end = engine.ends.first().copied()?;
     event::set_publisher(&mut engine.events[..end], PublishingEngine::default());
-    match Event::read_verified(&engine.events[..end]).ok()?.data().ok()? {
+    match Event::read_verified(&engine.events[..end]).ok()?.stored().ok()? {
         EventData::Rejected(body) => Some((body.reason, body.original)),
         _ => None,
     }

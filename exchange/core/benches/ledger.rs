@@ -5,24 +5,27 @@
 #![allow(clippy::print_stdout)]
 
 use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
+use exchange_messages::batch::{Action, BatchWriter, MAX_OPERATIONS_LEN, Operation, operation_len};
+use exchange_messages::command::{
+    AssignSession, DefineCurrency, DefineParticipant, LedgerBatch, MoveMoney, OpenAccount, ResetSeqNums,
+    SequenceNumberRequest, SessionLogon, TransferMoney,
+};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::terms::{AmountRule, Transfer, TransferMode};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, Command, CommandExtension, CurrencyCode, CurrencyId, Money,
+    ParticipantId, ParticipantName,
+};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::time::Duration;
-use wire::batch::{Action, BatchWriter, MAX_OPERATIONS_LEN, Operation, operation_len};
-use wire::command::Tick;
-use wire::command::{
-    AmountRule, AssignSession, DefineCurrency, DefineParticipant, MoveMoney, OpenAccount, OperatorAction,
-    ResetSeqNums, RulesVersion, SequenceNumberRequest, SessionLogon, Transfer, TransferMode, TransferMoney,
-};
-use wire::extension::LedgerIdCheck;
-use wire::extra::LedgerBatch;
+use wire::command::RulesVersion;
+use wire::operators::OperatorAction;
 use wire::{
-    AccountId, AccountName, Chain, ClOrdId, Command, CommandExtension, CurrencyCode, CurrencyId, Epoch,
-    Incarnation, Money, Nanos, NodeId, ParticipantId, ParticipantName, Position, Seq, SessionId,
+    AttachmentBuffer, Attachments, Chain, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SessionId,
 };
-use wire::{AttachmentBuffer, Attachments, ExtraCommand};
 
 /// Transfers that are generated, then timed; engine and loop take turns. As many as frames wait in an engine's ring.
 const BATCH: usize = 8_192;
@@ -105,16 +108,16 @@ impl Ledger {
             writer.attach_to(&mut attached);
             attached
         };
-        let full = MAX_OPERATIONS_LEN / operation_len(size_of::<wire::batch::Transfer>(), []);
+        let full = MAX_OPERATIONS_LEN / operation_len(size_of::<exchange_messages::batch::Transfer>(), []);
         (self.seq..).zip(transfers.chunks(full)).map(batch).collect()
     }
 
     #[inline(never)]
     fn apply_batches(&mut self, batches: &[AttachmentBuffer]) {
-        let command = ExtraCommand::LedgerBatch(&LedgerBatch { session: SESSION, client_seq: 3, token: 0 });
+        let command = Command::LedgerBatch(&LedgerBatch { session: SESSION, client_seq: 3, token: 0 });
         for attached in batches {
-            let input = self.next_input(Command::Tick(&Tick {}));
-            self.exchange.execute_extra(&input, command, attached.get(), &mut self.sink);
+            let input = self.next_input(command);
+            self.exchange.execute(&input, None, attached.get(), &mut self.sink);
         }
     }
 

@@ -15,11 +15,14 @@ mod scenarios;
 #[path = "flow/thread.rs"]
 mod thread;
 
+use exchange_messages::command::{MassCancel, MassCancelFor, NewOrder};
+use exchange_messages::terms::{Checks, MassScope};
+use exchange_messages::{AccountId, ClOrdId, Command, InstrumentId};
 use hdrhistogram::Histogram;
 use scenarios::{FLOWS, RING, Scenario, THREAD};
 use std::time::{Duration, Instant};
-use wire::command::{Checks, MassCancel, MassCancelFor, MassScope, NewOrder, OperatorAction};
-use wire::{AccountId, ClOrdId, Command, InstrumentId, SessionId};
+use wire::SessionId;
+use wire::operators::OperatorAction;
 
 /// The median time between two readings of the clock.
 fn clock_ns() -> u64 {

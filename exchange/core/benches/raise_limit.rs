@@ -4,16 +4,16 @@
 #![allow(clippy::print_stdout)]
 
 use exchange::{EventSink, Exchange, Limits, RULES, Sequenced};
+use exchange_messages::command::{
+    CancelOrder, DefineInstrument, NewOrder, RaiseLimit, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+};
+use exchange_messages::terms::{EngineLimit, InstrumentTerms, Side, Terms};
+use exchange_messages::{AccountId, ClOrdId, Command, InstrumentId, Price, Qty, Symbol};
 use hdrhistogram::Histogram;
 use rustix::time::{ClockId, clock_gettime};
-use wire::command::{
-    CancelOrder, DefineInstrument, EngineLimit, InstrumentTerms, NewOrder, OperatorAction, RaiseLimit,
-    ResetSeqNums, RulesVersion, SequenceNumberRequest, SessionLogon, Side, Terms, Tick,
-};
-use wire::{
-    AccountId, Chain, ClOrdId, Command, Epoch, Incarnation, InstrumentId, Nanos, NodeId, Position, Price,
-    Qty, Seq, SessionId, Symbol,
-};
+use wire::command::{RulesVersion, Tick};
+use wire::operators::OperatorAction;
+use wire::{Chain, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SessionId};
 
 const ACME: InstrumentId = InstrumentId(1);
 const SESSION: SessionId = SessionId(1);

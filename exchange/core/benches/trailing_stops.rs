@@ -6,11 +6,13 @@
 mod flow;
 
 use exchange::Limits;
+use exchange_messages::command::NewOrder;
+use exchange_messages::stops::Trail;
+use exchange_messages::terms::{Checks, OrderType, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Price, Qty};
 use flow::{BenchExchange, FlowCommand, MIDDLE};
 use std::process::Command;
-use wire::command::{Checks, NewOrder, OrderType, Side, Terms, TimeInForce};
-use wire::stops::Trail;
-use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, Price, Qty, SessionId};
+use wire::{AttachmentBuffer, SessionId};
 
 const STOPS: i64 = 100_000;
 /// The price falls by this many ticks while the stops are entered, so they have this many different best prices.
@@ -46,7 +48,7 @@ fn execute(stops: i64) {
             (stop.terms.order_type, stop.terms.time_in_force) =
                 (OrderType::Stop, TimeInForce::GoodTillCancel);
             let trail = AttachmentBuffer::of(&Trail { ticks, basis_points, tick: Price(0) });
-            let (input, _) = venue.next_input(wire::Command::NewOrder(&stop));
+            let (input, _) = venue.next_input(exchange_messages::Command::NewOrder(&stop));
             venue.exchange.execute(&input, None, trail.get(), &mut venue.sink);
         }
     }

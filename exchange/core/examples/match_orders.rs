@@ -8,17 +8,17 @@
 #![expect(clippy::print_stdout, reason = "the measurement is its output")]
 
 use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Replica};
+use exchange_messages::command::{
+    CancelOrder, DefineInstrument, NewOrder, ReplaceOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+};
+use exchange_messages::terms::{InstrumentTerms, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Price, Qty, Symbol};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::time::Instant;
-use wire::command::{
-    CancelOrder, DefineInstrument, InstrumentTerms, NewOrder, ReplaceOrder, ResetSeqNums,
-    SequenceNumberRequest, SessionLogon, Side, Terms, TimeInForce,
-};
 use wire::frame::{self, Origin};
 use wire::{
-    AccountId, ClOrdId, CommandBody, Epoch, Frame, Incarnation, InstrumentId, MAX_FRAME_LEN, Nanos, NodeId,
-    Position, Price, Qty, SessionId, SourceSeq, Symbol,
+    CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SessionId, SourceSeq,
 };
 
 const COMMANDS: u64 = 1_000_000;

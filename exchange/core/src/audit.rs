@@ -7,11 +7,12 @@ use crate::orders::Order;
 use crate::sequenced::Sequenced;
 use book::{Disorder, LadderId, Slot};
 use collections::Timer;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{AccountId, CurrencyId, ExchangeRules, InstrumentId, OrderId, Qty};
 use ledger::{Accounts, Holding, HoldingId};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::command::{Phase, Side};
-use wire::contracts::ContractState;
-use wire::{AccountId, CurrencyId, InstrumentId, OrderId, Qty, SessionId};
+use wire::SessionId;
 
 /// Up to this many open orders, a debug build checks the whole state after every command.
 const SMALL_STATE_ORDERS: usize = 48;
@@ -125,8 +126,8 @@ pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
         return;
     }
     let touched = match input.command {
-        wire::Command::NewOrder(asked) => { asked.terms }.instrument,
-        wire::Command::ReplaceOrder(asked) => { asked.terms }.instrument,
+        exchange_messages::Command::NewOrder(asked) => { asked.terms }.instrument,
+        exchange_messages::Command::ReplaceOrder(asked) => { asked.terms }.instrument,
         _ => InstrumentId::ALL,
     };
     if let Some(instrument) = exchange.instruments.get(touched) {

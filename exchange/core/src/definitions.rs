@@ -2,17 +2,20 @@
 //! of replaying all earlier events.
 
 use crate::exchange::Exchange;
-use wire::auction::PriceControls;
-use wire::command::{DropCopy, EngineLimit, OperatorAction, Permission, RiskLimits, Verification};
-use wire::event::{
-    AccountDefined, CurrencyDefined, DropCopyChanged, EventMetadata, InstrumentDefined, LimitRaised,
-    LimitsChanged, ParticipantDefined, PermissionChanged, RulesActivated, SessionAssigned, SessionNamed,
-    TradingDayBegan, VerificationChanged,
+use exchange_messages::auction::PriceControls;
+use exchange_messages::event::{
+    AccountDefined, CurrencyDefined, DropCopyChanged, InstrumentDefined, LimitRaised, LimitsChanged,
+    ParticipantDefined, PermissionChanged, RulesActivated, SessionAssigned, SessionNamed, TradingDayBegan,
+    VerificationChanged,
 };
-use wire::keys::Trusted;
+use exchange_messages::keys::Trusted;
+use exchange_messages::terms::{DropCopy, EngineLimit, Permission, RiskLimits, Verification};
+use exchange_messages::{ExchangeRules, InstrumentId, ParticipantId, ParticipantName};
+use wire::event::EventMetadata;
+use wire::operators::OperatorAction;
 use wire::{
-    AttachmentBuffer, Attachments, EventBody, InstrumentId, MAX_FRAME_LEN, Nanos, Outbound, ParticipantId,
-    ParticipantName, Position, ReportSeq, SessionId, event,
+    AttachmentBuffer, Attachments, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, SessionId,
+    event,
 };
 
 impl Exchange {

@@ -6,7 +6,7 @@
 //! general path.
 
 use crate::administration::proposals::Proposals;
-use crate::auctions::phases::{reject_command, reject_extra};
+use crate::auctions::phases::reject_command;
 use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::contracts::ContractTimers;
 use crate::contracts::orders::ReduceOnlyOrders;
@@ -32,24 +32,27 @@ use app::EventSink;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
 use collections::{Expiries, Expiry, Timer};
-use ledger::Ledger;
-use wire::attachment::Renumber;
-use wire::batch::RecalledId;
-use wire::command::{
-    EngineLimit, OpenAccount, OperatorAction, ResetSeqNums, ResolveHold, ResolveSent, SendMoney,
-    SessionLogon, SessionLogout, TransferMoney,
+use exchange_messages::attachment::Renumber;
+use exchange_messages::batch::RecalledId;
+use exchange_messages::command::{
+    OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
+    TransferMoney,
 };
-use wire::customers::Receipt;
-use wire::event::{
+use exchange_messages::event::{
     AdministrationRefused, EpochStarted, GatewayOpened, LimitRaised, RejectReason, RulesActivated,
     SessionClosed, SessionOpened,
 };
-use wire::extension::{ChangeIdCheck, IdCheck, LedgerIdCheck};
-use wire::keys::Agent;
+use exchange_messages::extension::{ChangeIdCheck, IdCheck, LedgerIdCheck};
+use exchange_messages::keys::Agent;
+use exchange_messages::terms::EngineLimit;
+use exchange_messages::{
+    AttachmentKind, ClOrdId, Command, CommandExtension, CommandKind, ExchangeRules, InstrumentId, OrderId,
+    Price, Qty,
+};
+use ledger::Ledger;
+use wire::operators::{OperatorAction, Receipt};
 use wire::{
-    AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Chain, ClOrdId, Command, CommandExtension,
-    CommandKind, Epoch, EventBody, ExtraCommand, ExtraCommandBody, InstrumentId, Nanos, OrderId, Price, Qty,
-    Rules, Seq, SessionId,
+    AttachmentBuffer, Attachments, Chain, CommandBody, Epoch, EventBody, Nanos, Rules, Seq, SessionId,
 };
 
 /// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all
@@ -188,6 +191,14 @@ impl<'e> CommandContext<'e> {
     pub(crate) fn original_id(&self) -> IdCheck {
         IdCheck { known: self.ids.original, ..self.ids.own }
     }
+}
+
+/// Whether the timers that are due finish as a step of their own, with its own check of the auctions, before this command
+/// begins. That holds for the commands since rules 6, and old logs replay with the same events only if it stays so.
+/// These commands have no extension, agent or age.
+#[inline(always)]
+fn follows_timers(command: &Command<'_>) -> bool {
+    command.kind().since() >= Rules(6)
 }
 
 impl Exchange {
@@ -466,8 +477,8 @@ impl Exchange {
     ) {
         let own_id = match extension {
             Some(CommandExtension::Checked { ids, possible_resend: false }) => Some(ids.own),
-            None => Some(IdCheck::default()),
-            Some(_) => None,
+            None if !follows_timers(&input.command) => Some(IdCheck::default()),
+            _ => None,
         };
         match own_id {
             Some(own_id)
@@ -521,6 +532,9 @@ impl Exchange {
         upkeep: Upkeep,
         is_too_old: bool,
     ) {
+        if follows_timers(&input.command) {
+            return self.execute_after_timers(input, attachments, events);
+        }
         let extension = extension.filter(|_| self.rules.commands_have_extensions());
         let ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules.forgets_old_ids());
         let context = &mut CommandContext {
@@ -559,6 +573,28 @@ impl Exchange {
         self.check_changed_calls(context);
     }
 
+    /// Completes the timers that are due, and then executes a command for which [`follows_timers`] holds.
+    #[inline(never)]
+    fn execute_after_timers(
+        &mut self,
+        input: &Sequenced<'_>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        // `ResetTime` takes effect even if its four-eyes approval, checked later, was withdrawn in the
+        // meantime: the sequencer has already turned its clock back, and the exchange must follow.
+        if let Command::ResetTime(_) = input.command {
+            self.reset_time(input.timestamp);
+        }
+        let timers = &mut CommandContext::new(input, events);
+        self.run_upkeep(timers);
+        self.check_changed_calls(timers);
+        self.free_noted_holdings();
+        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        self.execute_other(input, None, context);
+        self.check_changed_calls(context);
+    }
+
     /// Executes any command other than a new order, cancel or replace. Those three are the most frequent, so
     /// this function is not inlined, to keep their machine code compact.
     #[inline(never)]
@@ -569,8 +605,10 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         let kind = input.command.kind();
+        // A log has no rules before its first activation. The commands of rules 6 check the rules themselves.
+        let oldest = if follows_timers(&input.command) { Rules(6) } else { Rules(1) };
         match input.command {
-            _ if kind.since() > self.rules.max(Rules(1)) => {
+            _ if input.command.since() > self.rules.max(oldest) => {
                 reject_command(kind, RejectReason::OutOfRange, context);
             }
             _ if !self.take_approval(context) => reject_command(kind, RejectReason::TooLate, context),
@@ -673,107 +711,78 @@ impl Exchange {
             Command::SetAccountStatus(command) => self.set_account_status(command, context),
             Command::RaiseLimit(command) => self.raise_limit(command, context),
             Command::MoveAccount(command) => self.move_account(command, context),
-        }
-        self.attribute_command(AnyCommand::Base(input.command), context);
-    }
-
-    /// Like [`Exchange::execute`], for an `ExtraCommand`. The command in `input` is ignored.
-    pub fn execute_extra(
-        &mut self,
-        input: &Sequenced<'_>,
-        command: ExtraCommand<'_>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        // `ResetTime` takes effect even if its four-eyes approval, checked below, was withdrawn in the
-        // meantime: the sequencer has already turned its clock back, and the exchange must follow.
-        if let ExtraCommand::ResetTime(_) = command {
-            self.reset_time(input.timestamp);
-        }
-        // The timers' events are checked apart from the command's, and echo none of its attachments.
-        let timers = &mut CommandContext::new(input, events);
-        self.run_upkeep(timers);
-        self.check_changed_calls(timers);
-        self.free_noted_holdings();
-        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
-        let now = context.timestamp;
-        match command {
-            _ if AnyCommand::Extra(command).since() > self.rules.max(Rules(6)) => {
-                reject_extra(command.kind(), RejectReason::OutOfRange, context);
+            Command::Propose(body) => {
+                self.execute_settings(body, body.act, context, |exchange, body| {
+                    exchange.propose(body, input.timestamp)
+                });
             }
-            _ if !self.take_approval(context) => reject_extra(command.kind(), RejectReason::TooLate, context),
-            ExtraCommand::Propose(body) => {
-                self.execute_settings(body, body.act, context, |exchange, body| exchange.propose(body, now));
-            }
-            ExtraCommand::WithdrawProposal(body) => {
+            Command::WithdrawProposal(body) => {
                 self.execute_settings(body, body.act, context, Self::withdraw_proposal);
             }
-            ExtraCommand::SetCustomerTerms(body) => {
+            Command::SetCustomerTerms(body) => {
                 self.execute_settings(body, body.act, context, |exchange, body| {
                     exchange.ledger.set_customer_terms(body)
                 });
             }
-            ExtraCommand::SetCustomerLimits(body) => {
+            Command::SetCustomerLimits(body) => {
                 self.execute_settings(body, body.act, context, Self::set_customer_limits);
             }
-            ExtraCommand::SetReference(command) => self.set_reference(command, context),
-            ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
-            ExtraCommand::AuditNote(note) => self.announce_executed(note, note.act, context),
-            ExtraCommand::VoidHold(command) => self.void_hold(command, context),
-            ExtraCommand::CreateKey(command) => self.create_key(command, context),
-            ExtraCommand::RevokeKey(command) => self.revoke_key(command, context),
-            ExtraCommand::TrustSession(command) => self.trust_session(command, context),
-            ExtraCommand::CreateCustomer(command) => self.create_customer(command, context),
-            ExtraCommand::OpenAccountFor(command) => self.open_account_for(command, context),
-            ExtraCommand::SetSession(command) => self.set_session(command, context),
-            ExtraCommand::SetFeeTier(command) => self.set_fee_tier(command, context),
-            ExtraCommand::SetMarket(command) => self.set_market(command, context),
-            ExtraCommand::ListContract(body) => {
+            Command::SetReference(command) => self.set_reference(command, context),
+            Command::SetLedgerRights(command) => self.set_ledger_rights(command, context),
+            Command::AuditNote(note) => self.announce_executed(note, note.act, context),
+            Command::VoidHold(command) => self.void_hold(command, context),
+            Command::CreateKey(command) => self.create_key(command, context),
+            Command::RevokeKey(command) => self.revoke_key(command, context),
+            Command::TrustSession(command) => self.trust_session(command, context),
+            Command::CreateCustomer(command) => self.create_customer(command, context),
+            Command::OpenAccountFor(command) => self.open_account_for(command, context),
+            Command::SetSession(command) => self.set_session(command, context),
+            Command::SetFeeTier(command) => self.set_fee_tier(command, context),
+            Command::SetMarket(command) => self.set_market(command, context),
+            Command::ListContract(body) => {
                 let done = self.list_contract(body, context);
                 self.confirm(body, body.act, done, context);
             }
-            ExtraCommand::EndContract(body) => {
+            Command::EndContract(body) => {
                 let done = self.end_contract(body, context);
                 self.confirm(body, body.act, done, context);
             }
-            ExtraCommand::SettleContract(body) => {
+            Command::SettleContract(body) => {
                 let done = self.settle_contract(body, context);
                 self.confirm(body, body.act, done, context);
             }
-            ExtraCommand::NextSlice(body) => {
+            Command::NextSlice(body) => {
                 self.report_next_slice(body.after, context);
                 self.settle_next_slice(body.after, context);
             }
-            ExtraCommand::SetMaxOrderAge(body) => self.max_order_age = body.limit,
-            ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
+            Command::SetMaxOrderAge(body) => self.max_order_age = body.limit,
+            Command::RecallIds(_) => self.ledger.recall(RecalledId::all_of(context.attachments)),
             // If the active rules version has no ledger batches, the command is ignored. No rejection is
             // needed, because gateways send no batches under such a version.
-            ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
+            Command::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);
             }
-            ExtraCommand::MassQuote(quote) if self.rules.has_quotes() => {
+            Command::MassQuote(quote) if self.rules.has_quotes() => {
                 self.mass_quote(quote, None, context);
             }
-            _ => {}
+            // The caller has already reset the time.
+            Command::LedgerBatch(_) | Command::MassQuote(_) | Command::ResetTime(_) => {}
         }
-        self.attribute_command(AnyCommand::Extra(command), context);
-        self.check_changed_calls(context);
-        self.free_noted_holdings();
-        crate::audit::after_command(self, input);
+        self.attribute_command(input.command, context);
     }
 
     /// For an operator's command, attaches its `Receipt` (which identifies the operator's request) and a copy
     /// of the command to the last event that it produced, because the audit trail is built from events alone.
     #[inline(always)]
-    pub(crate) fn attribute_command(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
+    pub(crate) fn attribute_command(&self, command: Command<'_>, context: &mut CommandContext<'_>) {
         if context.sender.gateway == wire::OPERATORS {
             self.attribute_to_operator(command, context);
         }
     }
 
     #[cold]
-    fn attribute_to_operator(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
-        if !command.from_operator() || !self.rules.audits_operators() {
+    fn attribute_to_operator(&self, command: Command<'_>, context: &mut CommandContext<'_>) {
+        if !command.kind().from_operator() || !self.rules.audits_operators() {
             self.return_receipt(context);
             return;
         }
@@ -788,7 +797,7 @@ impl Exchange {
         // An event has limited space for attachments. Add the receipt first, so that the copy of the command
         // (`Echo`) cannot crowd it out.
         self.return_receipt(context);
-        let echo = wire::operators::Echo { command, attached: context.attachments };
+        let echo = exchange_messages::operators::Echo { command, attached: context.attachments };
         context.events.change_last(|attached| echo.add_to(attached));
     }
 
@@ -805,7 +814,7 @@ impl Exchange {
     }
 
     /// Runs a settings command (rules version 7), then emits a generic acknowledgement or a rejection.
-    fn execute_settings<B: ExtraCommandBody>(
+    fn execute_settings<B: CommandBody>(
         &mut self,
         command: &B,
         act: OperatorAction,
@@ -817,7 +826,7 @@ impl Exchange {
     }
 
     /// Emits the generic acknowledgement of an operator's command, or its rejection.
-    fn confirm<B: ExtraCommandBody>(
+    fn confirm<B: CommandBody>(
         &self,
         command: &B,
         act: OperatorAction,
@@ -826,7 +835,9 @@ impl Exchange {
     ) {
         match done {
             Ok(()) => self.announce_executed(command, act, context),
-            Err(reason) => reject_extra(B::KIND, reason, context),
+            Err(reason) => {
+                context.events.announce(&AdministrationRefused { kind: B::KIND, reason, reserved: [0; 6] })
+            }
         }
     }
 
@@ -839,8 +850,8 @@ impl Exchange {
     }
 
     /// Acknowledges an operator's command with an event that embeds the command; see
-    /// [`wire::Event::executed`]. For a proposal, the event also echoes the proposed instruction.
-    pub(crate) fn announce_executed<B: ExtraCommandBody>(
+    /// [`exchange_messages::EventData::Executed`]. For a proposal, the event also echoes the proposed instruction.
+    pub(crate) fn announce_executed<B: CommandBody>(
         &self,
         command: &B,
         act: OperatorAction,
@@ -849,7 +860,7 @@ impl Exchange {
         self.announce_unchanged_limit(act, context);
         let instruction = context.attachments.get(AttachmentKind::Instruction).unwrap_or_default();
         context.events.change_last(|attached| {
-            attached.add_bytes(AttachmentKind::Executed, &[&[B::KIND as u8], command.as_bytes()].concat());
+            attached.add_bytes(AttachmentKind::Executed, &[&[B::KIND], command.as_bytes()].concat());
             attached.add_bytes(AttachmentKind::Instruction, instruction);
         });
     }

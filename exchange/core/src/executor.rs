@@ -3,13 +3,13 @@
 use crate::snapshot::{OLDEST_SNAPSHOT_VERSION, SNAPSHOT_VERSION};
 use crate::{Exchange, Limits, LimitsError, RULES, Sequenced, SnapshotError};
 use app::{Decoded, Divergence, EventSink, Executor, Gauges, Machine, RestoreError, UnknownRules, Usage};
+use exchange_messages::{Command, CommandKind, ExchangeFrame};
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
-use wire::{AnyCommand, Command, CommandKind, Frame, Nanos, Outbound, Position, Rules};
+use wire::{Frame, Nanos, Outbound, Position, Rules};
 
 impl Executor for Exchange {
-    /// `None` for an `ExtraCommand` (added in rules version 6 or later), and for a command that cannot be
-    /// decoded.
+    /// `None` for a command that cannot be decoded.
     type Command<'a> = Option<Command<'a>>;
 
     #[inline]
@@ -38,11 +38,7 @@ impl Executor for Exchange {
             let reason = UnknownRules { asked: version.rules, known: RULES };
             return Err(Divergence::UnknownRules { at: input.at, reason });
         }
-        if decoded.command.is_none()
-            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
-        {
-            self.execute_extra(&input, command, frame.attachments(), events);
-        } else if frame.header().age() > self.max_order_age {
+        if frame.header().age() > self.max_order_age {
             self.execute_too_old(&input, frame.extension(), frame.attachments(), events);
         } else {
             self.execute(&input, frame.extension(), frame.attachments(), events);
@@ -52,10 +48,7 @@ impl Executor for Exchange {
 
     fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
         let input = sequenced(frame, frame.command().ok())?;
-        match frame.any_command() {
-            Ok(AnyCommand::Extra(command)) => self.skip_extra(&input, command, frame.attachments(), events),
-            _ => self.skip_command(&input, frame.attachments(), events),
-        }
+        self.skip_command(&input, frame.attachments(), events);
         Ok(())
     }
 }
@@ -70,6 +63,10 @@ impl Machine for Exchange {
 
     fn new(limits: &Limits) -> Result<Self, LimitsError> {
         Self::new(*limits)
+    }
+
+    fn command_name(kind: u8) -> Option<&'static str> {
+        CommandKind::of(kind).map(CommandKind::name)
     }
 
     fn rules(&self) -> Rules {
@@ -157,17 +154,14 @@ impl Machine for Exchange {
     }
 }
 
-/// Builds the exchange's input from a frame. An `ExtraCommand` is represented by a placeholder `Tick`;
-/// see [`Exchange::execute_extra`].
+/// Builds the exchange's input from a frame and its decoded command.
 #[inline(always)]
 fn sequenced<'a>(frame: &Frame<'a>, command: Option<Command<'a>>) -> Result<Sequenced<'a>, Divergence> {
     let at = frame.position();
     let command = match command {
         Some(command) => command,
-        None => {
-            frame.any_command().map_err(|reason| Divergence::Unreadable { at, reason })?;
-            Command::Tick(&wire::command::Tick {})
-        }
+        // Decoding again gives the reason, which would make every decoded command larger.
+        None => frame.command().map_err(|reason| Divergence::Unreadable { at, reason })?,
     };
     let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
     Ok(Sequenced { at, timestamp, source, incarnation, command })

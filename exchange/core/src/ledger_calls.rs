@@ -1,6 +1,6 @@
 //! Passes commands to the ledger, and lends it the sessions through which it responds.
 
-use crate::auctions::phases::{reject_command, reject_extra};
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::Instruments;
 use crate::orders::SessionOrders;
@@ -8,17 +8,17 @@ use crate::orders::open_orders::OpenOrders;
 use crate::sessions::keys::Key;
 use crate::sessions::{Owner, Sessions};
 use app::EventSink;
-use ledger::{Context, Ledger, MovedSession, Parties};
-use wire::batch::Step;
-use wire::command::{MoveAccount, MoveMoney, SetAccountStatus, TransferLegs};
-use wire::event::{MoneyTransferred, RejectReason};
-use wire::extension::LedgerIdCheck;
-use wire::extra::{LedgerBatch, SetLedgerRights, VoidHold};
-use wire::keys::{ApiKey, Scopes};
-use wire::{
-    AccountId, Attachments, Command, CommandKind, EventBody, ExtraCommandKind, InstrumentId, Nanos,
-    ParticipantId, ReportSeq, Rules, SessionId,
+use exchange_messages::batch::Step;
+use exchange_messages::command::{
+    LedgerBatch, MoveAccount, MoveMoney, SetAccountStatus, SetLedgerRights, TransferLegs, VoidHold,
 };
+use exchange_messages::event::{MoneyTransferred, RejectReason};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::keys::{ApiKey, Scopes};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::{AccountId, Command, CommandKind, InstrumentId, ParticipantId};
+use ledger::{Context, Ledger, MovedSession, Parties};
+use wire::{Attachments, EventBody, Nanos, ReportSeq, Rules, SessionId};
 
 impl Exchange {
     #[inline(always)]
@@ -110,13 +110,13 @@ impl Exchange {
         if let Err(reason) =
             self.call_ledger(context, |ledger, context| ledger.set_ledger_rights(command, context))
         {
-            reject_extra(ExtraCommandKind::SetLedgerRights, reason, context);
+            reject_command(CommandKind::SetLedgerRights, reason, context);
         }
     }
 
     pub(crate) fn void_hold(&mut self, command: &VoidHold, context: &mut CommandContext<'_>) {
         if let Err(reason) = self.call_ledger(context, |ledger, context| ledger.void_hold(command, context)) {
-            return reject_extra(ExtraCommandKind::VoidHold, reason, context);
+            return reject_command(CommandKind::VoidHold, reason, context);
         }
         self.announce_executed(command, command.act, context);
         // The audit trail needs the full strings of a long name or id.

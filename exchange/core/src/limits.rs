@@ -3,12 +3,11 @@
 use crate::orders::Order;
 use crate::orders::trades::Trade;
 use crate::sessions::Session;
+use exchange_messages::terms::{EngineLimit, MAX_PRICE, MAX_QTY};
 use ledger::{Capacity, Cash, Holding};
 pub use ledger::{
     MAX_ACCOUNTS, MAX_CURRENCIES, MAX_HOLDINGS, MAX_MONEY, MAX_NAMES, MAX_PARTICIPANTS, MAX_SHARES,
 };
-use wire::command::EngineLimit;
-use wire::terms::{MAX_PRICE, MAX_QTY};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// Upper limit of `Limits::resting_orders`.

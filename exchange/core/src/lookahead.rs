@@ -13,11 +13,13 @@ use crate::exchange::Exchange;
 use crate::orders::cl_ord_ids::ClOrdIdRef;
 use app::LOOKAHEAD;
 use book::Slot;
-use ledger::HoldingId;
-use wire::command::{
-    OpenAccount, ResolveHold, ResolveSent, SendMoney, Side, Terms, TransferLegs, TransferMoney,
+use exchange_messages::command::{
+    OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs, TransferMoney,
 };
-use wire::{AccountId, ClOrdId, Command, InstrumentId, Price, Seq, SessionId};
+use exchange_messages::terms::{Side, Terms};
+use exchange_messages::{AccountId, ClOrdId, Command, InstrumentId, Price};
+use ledger::HoldingId;
+use wire::{Seq, SessionId};
 
 /// Below this many stored ClOrdIDs, order data is mostly cached already, and prefetching costs more than it
 /// saves.

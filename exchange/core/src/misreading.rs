@@ -4,8 +4,8 @@
 use crate::exchange::Exchange;
 pub use app::{Misreading, PlantedMisreading};
 use cluster::planted::DOUBLE_QTY;
-use wire::Qty;
-use wire::command::NewOrder;
+use exchange_messages::Qty;
+use exchange_messages::command::NewOrder;
 
 impl Exchange {
     /// The order as this exchange reads it: a misread one has twice the quantity.

@@ -1,6 +1,7 @@
 //! The input of the exchange: a command with its place in the log.
 
-use wire::{Command, Incarnation, Nanos, NodeId, Position};
+use exchange_messages::Command;
+use wire::{Incarnation, Nanos, NodeId, Position};
 
 /// A sequenced command, with everything that the exchange may know about it. The outcome must not depend
 /// on anything else, such as a clock, an address, or the epoch in which the command is replayed.

@@ -1,8 +1,8 @@
 //! Exchange-specific helpers for writing to the event sink.
 
 use app::EventSink;
-use wire::batch::Step;
-use wire::event::{MoneyTransferred, OrderView, compact};
+use exchange_messages::batch::Step;
+use exchange_messages::event::{MoneyTransferred, OrderView, compact};
 use wire::{EventBody, ReportSeq, SessionId, event};
 use zerocopy::IntoBytes;
 

@@ -8,14 +8,16 @@ use crate::orders::open_orders::OpenOrders;
 use crate::sessions::Session;
 use crate::sessions::disconnects::CancelOnDisconnectState;
 use book::{LadderId, Level};
-use ledger::{Cash, HoldView, Holding};
-use wire::command::{AccountStatus, Overdraft, Side};
-use wire::contracts::{Contract, ContractPosition};
-use wire::event::OrderView;
-use wire::{
-    AccountId, AccountName, CurrencyCode, CurrencyId, Epoch, InstrumentId, Money, Nanos, ParticipantId,
-    Price, Qty, Rules, Seq, SessionId,
+use exchange_messages::contracts::{Contract, ContractPosition};
+use exchange_messages::event::OrderView;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{AccountStatus, Overdraft, Side};
+use exchange_messages::{
+    AccountId, AccountName, CurrencyCode, CurrencyId, ExchangeRules, InstrumentId, Money, ParticipantId,
+    Price, Qty,
 };
+use ledger::{Cash, HoldView, Holding};
+use wire::{Epoch, Nanos, Rules, Seq, SessionId};
 
 /// One price level, summed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -151,7 +153,7 @@ impl Exchange {
 
     /// An instrument's base asset, tick table and fee schedule.
     #[must_use]
-    pub fn market_terms(&self, id: InstrumentId) -> Option<wire::market::MarketTerms> {
+    pub fn market_terms(&self, id: InstrumentId) -> Option<exchange_messages::market::MarketTerms> {
         self.instruments.market_terms(id)
     }
 
@@ -249,7 +251,7 @@ impl Exchange {
 
     /// The full string of an account name, even if it is too long for its 20-byte key.
     #[must_use]
-    pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {
+    pub fn account_string(&self, name: AccountName) -> exchange_messages::strings::IdString<'_> {
         self.ledger.account_string(name)
     }
 

@@ -1,6 +1,6 @@
 //! Text (58) of the exchange's rejections. The gateway writes it, and web nodes read the reason back from it.
 
-use wire::event::RejectReason;
+use exchange_messages::event::RejectReason;
 use zerocopy::TryFromBytes;
 
 /// Text (58) of a rejection by the engine.

@@ -2,9 +2,10 @@
 
 use anyhow::Context;
 use archive::{ClientError, HistoryClient};
+use exchange_messages::{EventData, ExchangeEvent};
 use seal::Peer;
 use std::time::Duration;
-use wire::{Attachments, Event, EventData, Outbound, prelude};
+use wire::{Attachments, Event, Outbound, prelude};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Alignment of events in the journal.
@@ -53,7 +54,7 @@ fn read_events(
     while !bytes.is_empty() {
         let length = usize::from(prelude::peek(bytes).context("a logger sent an invalid event")?.length);
         let event = Event::read(bytes.get(..length).context("a logger sent a truncated event")?)?;
-        if let Some(data) = event.base_data()? {
+        if let Some(data) = event.known_data()? {
             handle(&data, event.attachments());
         }
         last = Some(event.header().outbound);

@@ -2,6 +2,8 @@
 
 use crate::surveyor::Surveyor;
 use archive::{ClientError, Contradiction, EventStream, Evidence, HistoryClient};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::compact::CompactTransfers;
 use node::Configuration;
 use seal::Peer;
 use serde::{Deserialize, Serialize};
@@ -9,7 +11,6 @@ use std::error::Error;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
-use wire::event::compact::CompactTransfers;
 use wire::{Epoch, Event, FrameError, MAX_MESSAGE_LEN, Outbound, Position, prelude};
 
 /// The timeout for connecting to a logger.
@@ -35,7 +36,7 @@ pub trait View {
     /// The event contradicts earlier ones. This is fatal: the follower stops and does not retry the event.
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Self::Error>;
 
-    /// Whether the view handles [compact events](wire::event::compact) itself. If not, the follower expands
+    /// Whether the view handles [compact events](exchange_messages::event::compact) itself. If not, the follower expands
     /// them into [parts](Event::try_for_each_part): one `MoneyTransferred` per transfer, all with the same
     /// event number.
     fn reads_compact_events(&self) -> bool {

@@ -9,11 +9,12 @@ use anyhow::Context;
 use archive::{FetchedReports, SnapshotMetadata};
 use cluster::{Message, Role};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::CommandKind;
 use frontend::{ClientEvent, CommandSender, ConnectionId, Frontend, FrontendStatus, Out, Restrictions};
 use node::{Started, Waker};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
-use wire::{CommandKind, Event, FrameError, Nanos, NodeId, SessionId};
+use wire::{Event, FrameError, Nanos, NodeId, SessionId};
 
 /// The frontend of the exchange.
 pub struct ExchangeFrontend {

@@ -17,7 +17,7 @@
 //!
 //! - Every event of a session is reported once and in order, even if the client changes gateways
 //!   (`session::delivery`).
-//! - A gateway sends a client at most [`wire::command::MOST_UNMARKED`] messages that report no event after
+//! - A gateway sends a client at most [`exchange_messages::command::MOST_UNMARKED`] messages that report no event after
 //!   the last committed delivery watermark. A gateway that takes over from a failed one skips that many
 //!   sequence numbers, so none is reused (`session::delivery`).
 //! - Every rejection tells the client what to do next.

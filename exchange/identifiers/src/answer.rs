@@ -1,7 +1,7 @@
 //! The original response to a ledger request, stored with its id so that a retry can get the same outcome.
 
-use wire::Money;
-use wire::batch::FirstAnswer;
+use exchange_messages::Money;
+use exchange_messages::batch::FirstAnswer;
 
 /// A `FirstAnswer` packed into three words. The first is the request's fingerprint. The other 128 bits hold
 /// the operation kind, the reject reason, and either the amount (at most 106 bits) or a rejection's leg and

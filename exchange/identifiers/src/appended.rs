@@ -297,8 +297,9 @@ mod tests {
     use super::*;
     use crate::answer::StoredAnswer;
     use crate::{Directory, DiskFile};
+    use exchange_messages::ClOrdId;
     use proptest::prelude::*;
-    use wire::{ClOrdId, Seq, SessionId};
+    use wire::{Seq, SessionId};
 
     const HASHER: IdHasher = IdHasher { seeds: [1, 2] };
     const OWNER: IdOwner = IdOwner::Session(SessionId(3));

@@ -226,8 +226,9 @@ impl Columns<'_> {
 mod tests {
     use super::*;
     use crate::answer::StoredAnswer;
+    use exchange_messages::{ClOrdId, ParticipantId};
     use proptest::prelude::*;
-    use wire::{ClOrdId, ParticipantId, Seq};
+    use wire::Seq;
 
     const HASHER: IdHasher = IdHasher { seeds: [1, 2] };
     const OWNER: IdOwner = IdOwner::Participant(ParticipantId(9));

@@ -192,7 +192,8 @@ mod tests {
     use super::*;
     use crate::hash::IdHasher;
     use crate::{IdOwner, hash::IdHash};
-    use wire::{ClOrdId, SessionId};
+    use exchange_messages::ClOrdId;
+    use wire::SessionId;
 
     fn hashes(from: u32) -> impl Iterator<Item = IdHash> {
         let hasher = IdHasher { seeds: [3, 4] };

@@ -2,8 +2,9 @@
 //! The probability of any collision among a billion ids is 3·10⁻²¹.
 
 use crate::answer::StoredAnswer;
+use exchange_messages::{ClOrdId, ParticipantId};
 use twox_hash::XxHash3_64;
-use wire::{ClOrdId, ParticipantId, Seq, SessionId};
+use wire::{Seq, SessionId};
 use zerocopy::IntoBytes;
 
 /// The scope in which an id must be unique. Different owners can use the same id.

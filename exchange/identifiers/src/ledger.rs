@@ -4,11 +4,12 @@
 //! operation itself (`docs/internals/ledger.md`). Ids are scoped to the session's participant.
 
 use crate::answer::StoredAnswer;
+use exchange_messages::batch::{Action, ActionKind, FirstAnswer, Rebook, Step};
+use exchange_messages::event::{MoneyTransferred, RejectReason, TransferRejected};
+use exchange_messages::{ClOrdId, EventData, Money, ParticipantId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::batch::{Action, ActionKind, FirstAnswer, Rebook, Step};
-use wire::event::{MoneyTransferred, RejectReason, TransferRejected};
-use wire::{ClOrdId, Event, EventData, Money, ParticipantId, Seq, SessionId};
+use wire::{Event, Seq, SessionId};
 
 /// Maps each assigned session to its participant.
 #[derive(Debug, Default)]

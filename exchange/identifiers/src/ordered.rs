@@ -2,7 +2,8 @@
 
 use crate::answer::StoredAnswer;
 use crate::hash::{IdHasher, IdOwner, UsedId};
-use wire::{ClOrdId, Seq};
+use exchange_messages::ClOrdId;
+use wire::Seq;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// An id as a big-endian number, with its length in front. The last character is the lowest byte, so the ids

@@ -12,8 +12,9 @@
 
 use crate::days::Age;
 use crate::storage::damaged;
+use exchange_messages::ParticipantId;
 use std::io;
-use wire::{Chain, Epoch, Outbound, ParticipantId, Position, Seq, SessionId};
+use wire::{Chain, Epoch, Outbound, Position, Seq, SessionId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 const MAGIC: [u8; 8] = *b"LSIDSTA\n";

@@ -176,7 +176,8 @@ impl Tails {
 mod tests {
     use super::*;
     use crate::answer::StoredAnswer;
-    use wire::{ParticipantId, Seq};
+    use exchange_messages::ParticipantId;
+    use wire::Seq;
 
     fn owner(number: u64) -> IdOwner {
         IdOwner::Participant(ParticipantId(number as u32))

@@ -2,9 +2,10 @@
 
 use super::Outcome;
 use crate::Ledger;
+use exchange_messages::terms::AccountStatus;
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, ParticipantId};
 use std::collections::BTreeMap;
-use wire::command::AccountStatus;
-use wire::{AccountId, CurrencyId, InstrumentId, Money, ParticipantId, Seq};
+use wire::Seq;
 
 /// A violated invariant of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,8 +5,8 @@ use super::FIRST_ACCOUNT;
 use crate::Ledger;
 use crate::accounts::{Cash, Currency};
 use crate::limits::MAX_MONEY;
-use wire::event::RejectReason;
-use wire::{AccountId, AccountName, CurrencyId};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountId, AccountName, CurrencyId};
 use zerocopy::IntoBytes;
 
 /// Parses an all-digit name as an account id. Returns `None` for any other name.

@@ -12,12 +12,10 @@ use crate::accounts::Cash;
 use crate::{Context, Ledger, Parties};
 use app::Savepoint;
 use collections::Timer;
-use wire::batch::Label;
-use wire::command::AccountStatus;
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, ParticipantId, Seq,
-    SessionId,
-};
+use exchange_messages::batch::Label;
+use exchange_messages::terms::AccountStatus;
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::{AttachmentBuffer, Nanos, Seq, SessionId};
 
 /// An entry of the undo log, with the data needed to reverse one change.
 #[derive(Clone, Copy, Debug)]

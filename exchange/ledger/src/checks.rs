@@ -5,11 +5,13 @@ use super::Hold;
 use super::responses::{Rejection, Request, of_leg};
 use crate::Ledger;
 use crate::limits::MAX_MONEY;
-use wire::batch::{Action, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail};
-use wire::command::{AccountStatus, AmountRule, Overdraft};
-use wire::event::RejectReason;
-use wire::keys::Scopes;
-use wire::{AccountId, AccountName, AttachmentKind, CurrencyId, Money, ParticipantId};
+use exchange_messages::batch::{Action, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::Scopes;
+use exchange_messages::terms::{AccountStatus, AmountRule, Overdraft};
+use exchange_messages::{
+    AccountId, AccountName, AttachmentKind, CurrencyId, ExchangeRules, Money, ParticipantId,
+};
 
 /// A debit account that has passed the ownership and status checks.
 #[derive(Clone, Copy, Debug)]

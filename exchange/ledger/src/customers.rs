@@ -5,14 +5,16 @@
 
 use crate::{Ledger, strings};
 use app::EventSink;
-use std::collections::{BTreeMap, BTreeSet};
-use wire::command::{RiskLimits, SelfTrade, Trading, Verification};
-use wire::customers::{CustomerTerms, FIRST_CREATED};
-use wire::event::{AccountOpened, RejectReason};
-use wire::extra::{SetCustomerLimits, SetCustomerTerms};
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, Attachments, ClOrdId, InstrumentId, Money, ParticipantId, Qty,
+use exchange_messages::command::{SetCustomerLimits, SetCustomerTerms};
+use exchange_messages::customers::{CustomerTerms, FIRST_CREATED};
+use exchange_messages::event::{AccountOpened, RejectReason};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::terms::{RiskLimits, SelfTrade, Trading, Verification};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, ExchangeRules, InstrumentId, Money, ParticipantId, Qty,
 };
+use std::collections::{BTreeMap, BTreeSet};
+use wire::{AttachmentBuffer, Attachments};
 
 /// The quotas and default risk limits that operators have set for customers (participants created at
 /// runtime).

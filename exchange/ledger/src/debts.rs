@@ -3,8 +3,8 @@
 
 use crate::Ledger;
 use crate::Market;
-use wire::operators::{Balance, Debt};
-use wire::{AccountId, CurrencyId, InstrumentId};
+use exchange_messages::operators::{Balance, Debt};
+use exchange_messages::{AccountId, CurrencyId, ExchangeRules, InstrumentId};
 
 /// The available amount of each balance that a trade affects, for both accounts.
 pub struct Available(Vec<(Balance, i128)>);

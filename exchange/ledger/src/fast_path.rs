@@ -6,10 +6,11 @@ use super::responses::Sender;
 use super::{AccountTerms, Outcome, UsedId};
 use crate::limits::MAX_MONEY;
 use crate::{Context, Ledger, Parties};
-use wire::batch::{Action, ActionKind, Operation, Step};
-use wire::command::{AccountStatus, AmountRule, Overdraft, TransferMode};
-use wire::event::MoneyTransferred;
-use wire::{AccountId, Money, Nanos};
+use exchange_messages::batch::{Action, ActionKind, Operation, Step};
+use exchange_messages::event::MoneyTransferred;
+use exchange_messages::terms::{AccountStatus, AmountRule, Overdraft, TransferMode};
+use exchange_messages::{AccountId, ExchangeRules, Money};
+use wire::Nanos;
 
 /// Falls back to the general path, by returning `None`, unless the condition holds.
 /// The calling crate must depend on `memory`.

@@ -6,8 +6,9 @@ use super::ids::{Outcome, UsedId};
 use super::shares::Shares;
 use crate::limits::MAX_NAMES;
 use collections::{Expiries, Expiry, Timer};
-use wire::batch::{ActionKind, Label};
-use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, OrderId, ParticipantId, Rules, Seq, SessionId};
+use exchange_messages::batch::{ActionKind, Label};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, ExchangeRules, Money, OrderId, ParticipantId};
+use wire::{Nanos, Rules, Seq, SessionId};
 
 /// The kind of a hold, which determines who may post or void it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,10 +6,11 @@
 
 use super::growing_index::GrowingIndex;
 use collections::BlockQueue;
+use exchange_messages::batch::{ActionKind, FirstAnswer, RecalledId, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{ClOrdId, Money, ParticipantId};
 use memory::prefetch;
-use wire::batch::{ActionKind, FirstAnswer, RecalledId, RefusalDetail};
-use wire::event::RejectReason;
-use wire::{ClOrdId, Money, ParticipantId, Seq};
+use wire::Seq;
 use zerocopy::TryFromBytes;
 
 /// The prefetch distance for eviction, in entries from the front of the queue.

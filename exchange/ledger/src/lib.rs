@@ -102,6 +102,8 @@ pub use snapshot::Section;
 pub use view::HoldView;
 
 use customers::CustomerSettings;
+use exchange_messages::operators::Balance;
+use exchange_messages::{AccountId, AccountName, ClOrdId, ExchangeRules, ParticipantId};
 use growing_index::GrowingIndex;
 use growing_list::GrowingList;
 use holds::{Hold, HoldKind, Holds};
@@ -111,8 +113,7 @@ use name_prefixes::NamePrefixes;
 use opened_accounts::{AccountTerms, LedgerAccounts};
 use settings::{Bounds, Settings};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::operators::Balance;
-use wire::{AccountId, AccountName, ClOrdId, Nanos, ParticipantId, Rules, Seq};
+use wire::{Nanos, Rules, Seq};
 use zerocopy::IntoBytes;
 
 /// The id of the first account that a client opens. Configured accounts have lower ids, however far their
@@ -208,7 +209,7 @@ impl Ledger {
 
     /// Reinserts evicted idempotency keys that a gateway found in its on-disk index. Keys outside the evicted
     /// range are ignored, because the engine's own table is authoritative there.
-    pub fn recall(&mut self, ids: &[wire::batch::RecalledId]) {
+    pub fn recall(&mut self, ids: &[exchange_messages::batch::RecalledId]) {
         for used in ids.iter().filter_map(UsedId::recalled) {
             let is_evicted = (Seq(1)..=self.ids.evicted).contains(&used.first);
             if is_evicted && self.find_id(used.participant, &used.id).is_none() {

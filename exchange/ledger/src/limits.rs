@@ -1,6 +1,6 @@
 //! The capacity of the ledger's tables, and the largest amounts.
 
-use wire::{Money, Qty};
+use exchange_messages::{Money, Qty};
 
 /// Upper limit of [`Capacity::names`].
 pub const MAX_NAMES: u32 = 1 << 28;

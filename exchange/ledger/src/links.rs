@@ -6,9 +6,10 @@
 
 use super::responses::{Rejection, Request};
 use crate::{Context, Ledger, Parties};
-use wire::batch::{HistoryId, LedgerRights, Link, LinkState, Partner, RefusalDetail};
-use wire::event::RejectReason;
-use wire::{AccountId, AccountName, Chain, ParticipantId};
+use exchange_messages::batch::{HistoryId, LedgerRights, Link, LinkState, Partner, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountId, AccountName, ExchangeRules, ParticipantId};
+use wire::Chain;
 
 impl Ledger {
     /// Gives this cluster a new history id, taken from the log's hash chain, when an epoch starts or a rules

@@ -10,10 +10,11 @@ use super::balances::account_number;
 use super::fast_path::Found;
 use super::opened_accounts::NO_ACCOUNT;
 use app::LOOKAHEAD;
+use exchange_messages::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
+use exchange_messages::terms::MAX_LEGS;
+use exchange_messages::{AccountId, AccountName, ClOrdId, Command, ParticipantId};
 use smallvec::SmallVec;
-use wire::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
-use wire::command::MAX_LEGS;
-use wire::{AccountId, AccountName, ClOrdId, Command, ParticipantId, Seq};
+use wire::Seq;
 
 /// The size of the ring that holds prefetch results by sequence number.
 const REMEMBERED: usize = (LOOKAHEAD + 1).next_power_of_two();

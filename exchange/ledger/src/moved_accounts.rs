@@ -10,13 +10,14 @@ use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::{Context, Ledger, Parties};
 use collections::Timer;
-use wire::batch::{ForwardStep, Label, Operation, Origin, REQUEST_ATTACHMENTS};
-use wire::command::{AccountStatus, MoveAccount, Overdraft};
-use wire::event::{AccountMoved, MoneySent, RejectReason};
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyId, Money, Nanos,
-    ParticipantId, Seq, SessionId,
+use exchange_messages::batch::{ForwardStep, Label, Operation, Origin, REQUEST_ATTACHMENTS};
+use exchange_messages::command::MoveAccount;
+use exchange_messages::event::{AccountMoved, MoneySent, RejectReason};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{
+    AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, ExchangeRules, Money, ParticipantId,
 };
+use wire::{AttachmentBuffer, Nanos, Seq, SessionId};
 
 /// Money that an account has received, with the request that caused it. If the account has moved to another
 /// cluster, the money must be forwarded there.

@@ -4,10 +4,10 @@
 //! will later give to someone else. Colons divide a name into parts, and the first part is its *prefix*.
 
 use crate::Ledger;
+use exchange_messages::customers::owner_in_name;
+use exchange_messages::strings::is_hidden;
+use exchange_messages::{AccountId, AccountName, ExchangeRules, ParticipantId};
 use std::collections::BTreeMap;
-use wire::customers::owner_in_name;
-use wire::strings::is_hidden;
-use wire::{AccountId, AccountName, ParticipantId};
 
 /// Maps each name prefix that operators have used to its sole owner, or to [`SHARED`].
 pub(crate) type NamePrefixes = BTreeMap<AccountName, ParticipantId>;

@@ -8,8 +8,8 @@ use super::growing_list::GrowingList;
 use super::shares::Shares;
 use crate::accounts::Cash;
 use crate::limits::{MAX_CURRENCIES, MAX_PARTICIPANTS};
-use wire::command::{AccountStatus, Overdraft};
-use wire::{AccountId, AccountName, CurrencyId, ParticipantId};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, CurrencyId, ParticipantId};
 
 /// An account's owner, status and overdraft setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -359,7 +359,7 @@ impl LedgerAccounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::Money;
+    use exchange_messages::Money;
 
     #[test]
     fn terms_and_currency_survive_in_four_bytes() {

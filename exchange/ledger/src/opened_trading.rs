@@ -8,10 +8,10 @@ use crate::FIRST_ACCOUNT;
 use crate::Market;
 use crate::accounts::{Account, Holding};
 use crate::{Ledger, Parties};
-use wire::command::{AccountStatus, Overdraft, Permission, RiskLimits};
-use wire::event::RejectReason;
-use wire::market::Balances;
-use wire::{AccountId, ParticipantId};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::Balances;
+use exchange_messages::terms::{AccountStatus, Overdraft, Permission, RiskLimits};
+use exchange_messages::{AccountId, ExchangeRules, ParticipantId};
 
 impl Ledger {
     /// Builds a temporary `Account` so that the order checks can run on an opened account (one that was

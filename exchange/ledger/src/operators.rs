@@ -5,15 +5,16 @@ use super::transfers::HoldEnd;
 use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::{Context, Ledger, Parties};
+use exchange_messages::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount, Origin};
+use exchange_messages::command::{MoveMoney, SetAccountStatus, SetLedgerRights, VoidHold};
+use exchange_messages::event::{AccountStatusChanged, MoneyMoved, RejectReason, VerificationChanged};
+use exchange_messages::market::HouseFees;
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::terms::{AccountStatus, HoldAction, Overdraft, Transfer};
+use exchange_messages::{AccountId, ClOrdId, ExchangeRules, Money, ParticipantId};
 use twox_hash::XxHash3_64;
-use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount, Origin};
-use wire::command::{
-    AccountStatus, HoldAction, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer,
-};
-use wire::event::{AccountStatusChanged, MoneyMoved, RejectReason, VerificationChanged};
-use wire::extra::{SetLedgerRights, VoidHold};
-use wire::market::HouseFees;
-use wire::{AccountId, Attachments, ClOrdId, Money, Nanos, ParticipantId, SessionId};
+use wire::operators::OperatorAction;
+use wire::{Attachments, Nanos, SessionId};
 use zerocopy::IntoBytes;
 
 /// An id that matches no account.

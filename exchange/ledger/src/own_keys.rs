@@ -3,9 +3,10 @@
 
 use super::responses::{Rejection, Request};
 use crate::{Context, Ledger, Parties};
-use wire::batch::{AddKey, RefusalDetail, RemoveKey};
-use wire::keys::ApiKey;
-use wire::{AccountId, Nanos};
+use exchange_messages::AccountId;
+use exchange_messages::batch::{AddKey, RefusalDetail, RemoveKey};
+use exchange_messages::keys::ApiKey;
+use wire::Nanos;
 
 /// The maximum number of valid API keys for a participant that is not a customer. Before rules version 7, it
 /// applies to all participants and counts every key they ever had.

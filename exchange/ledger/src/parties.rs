@@ -1,12 +1,11 @@
 //! What the ledger needs from its caller: the command's place in the log, and the sessions of its clients.
 
 use app::EventSink;
-use wire::batch::Step;
-use wire::event::{MoneyTransferred, RejectReason};
-use wire::keys::{ApiKey, Scopes};
-use wire::{
-    AccountId, Attachments, Chain, EventBody, InstrumentId, Nanos, ParticipantId, ReportSeq, Seq, SessionId,
-};
+use exchange_messages::batch::Step;
+use exchange_messages::event::{MoneyTransferred, RejectReason};
+use exchange_messages::keys::{ApiKey, Scopes};
+use exchange_messages::{AccountId, InstrumentId, ParticipantId};
+use wire::{Attachments, Chain, EventBody, Nanos, ReportSeq, Seq, SessionId};
 
 /// The command that the ledger is executing.
 pub struct Context<'c, P> {

@@ -11,17 +11,18 @@
 use super::responses::{Rejection, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::{Context, Ledger, Parties};
-use smallvec::SmallVec;
-use wire::batch::{
+use exchange_messages::batch::{
     Action, CompactEvents, Fingerprints, InOrder, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner,
     RefusalDetail, Reverses,
 };
-use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
-use wire::event::RejectReason;
-use wire::extension::LedgerIdCheck;
-use wire::extra::LedgerBatch;
-use wire::keys::Scopes;
-use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, Nanos, ParticipantId, Seq, SessionId};
+use exchange_messages::command::{LedgerBatch, TransferLegs};
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::keys::Scopes;
+use exchange_messages::terms::{HoldAction, MAX_LEGS};
+use exchange_messages::{AttachmentKind, ClOrdId, Command, ExchangeRules, Money, ParticipantId};
+use smallvec::SmallVec;
+use wire::{Attachments, Nanos, Seq, SessionId};
 use zerocopy::IntoBytes;
 
 /// When a gateway finds a duplicate id, it reports the first use but not how current its index is. Just after
@@ -439,7 +440,6 @@ impl Ledger {
             Action::Link(body) => self.replace_link(body, request, context).map(nothing),
             Action::AddKey(body) => self.add_own_key(body, request, context).map(nothing),
             Action::RemoveKey(body) => self.remove_own_key(body, request, context).map(nothing),
-            other => unreachable!("{other:?} is executed by no rules"),
         }
     }
 

@@ -5,14 +5,13 @@
 
 use super::{Outcome, UsedId};
 use crate::{Context, Ledger, Parties};
-use wire::batch::{Action, Label, Operation, Rebook, RefusalDetail, Step};
-use wire::event::{RejectReason, TransferRejected, TransferRepeated};
-use wire::extension::Extended;
-use wire::keys::Scopes;
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, ClOrdId, EventBody, Money, Outbound, ParticipantId, Seq,
-    SessionId,
-};
+use exchange_messages::batch::{Action, Label, Operation, Rebook, RefusalDetail, Step};
+use exchange_messages::event::{RejectReason, TransferRejected, TransferRepeated};
+use exchange_messages::extension::Extended;
+use exchange_messages::keys::Scopes;
+use exchange_messages::strings::AddString;
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, ExchangeRules, Money, ParticipantId};
+use wire::{AttachmentBuffer, EventBody, Outbound, Seq, SessionId};
 
 /// The session or API key that sent a command.
 #[derive(Clone, Copy, Debug)]

@@ -11,10 +11,11 @@ use super::transfers::HoldEnd;
 use super::{Hold, HoldKind, is_valid_name};
 use crate::limits::MAX_MONEY;
 use crate::{Context, Ledger, Parties};
-use wire::batch::{ForwardStep, Label, Origin, Remit, ResolveSent};
-use wire::command::{AmountRule, HoldAction, Overdraft};
-use wire::event::{MoneySent, RejectReason, SentResolved};
-use wire::{Money, Nanos};
+use exchange_messages::Money;
+use exchange_messages::batch::{ForwardStep, Label, Origin, Remit, ResolveSent};
+use exchange_messages::event::{MoneySent, RejectReason, SentResolved};
+use exchange_messages::terms::{AmountRule, HoldAction, Overdraft};
+use wire::Nanos;
 
 impl Ledger {
     /// Starts a cross-cluster transfer by placing a hold on the payer's money.

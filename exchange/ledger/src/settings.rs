@@ -5,13 +5,15 @@ use super::responses::{Rejection, Request, Response};
 use super::{AccountTerms, FIRST_ACCOUNT, Hold};
 use crate::limits::MAX_MONEY;
 use crate::{Context, Ledger, Parties};
-use std::collections::{BTreeMap, BTreeSet};
-use wire::batch::{
+use exchange_messages::batch::{
     Describe, HistoryId, LedgerRights, LinkState, NO_HIGHEST, NO_LOWEST, RefusalDetail, SetBounds, SetStatus,
 };
-use wire::command::{AccountStatus, OperatorAction, Overdraft};
-use wire::event::{AccountStatusChanged, RejectReason};
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, SessionId};
+use exchange_messages::event::{AccountStatusChanged, RejectReason};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::SessionId;
+use wire::operators::OperatorAction;
 
 /// The bounds of a balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! How much of a limited store one participant may use.
 
 use collections::Registry;
-use wire::ParticipantId;
+use exchange_messages::ParticipantId;
 
 /// Shares a store's slots among participants by a dynamic threshold: a participant may take another slot only
 /// while it has fewer than remain free. A single participant can thus take at most half, leaving capacity for

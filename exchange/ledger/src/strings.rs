@@ -1,10 +1,12 @@
 //! Stores the full strings of account names and open holds' ids that do not fit in their 20-byte keys
-//! ([`wire::strings`]).
+//! ([`exchange_messages::strings`]).
 
 use super::responses::Request;
 use crate::Ledger;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::{AccountName, ClOrdId, ParticipantId};
 use std::collections::BTreeMap;
-use wire::{AccountName, Attachments, ClOrdId, ParticipantId};
+use wire::Attachments;
 
 /// Identifies a stored string: the hold's participant (0 for an account name), and the 20-byte key.
 pub(crate) type StringKey = (ParticipantId, ClOrdId);

@@ -13,16 +13,18 @@ use super::responses::{Rejection, Request, Response, add_label, of_leg};
 use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name, strings};
 use crate::limits::MAX_MONEY;
 use crate::{Context, Ledger, Parties};
-use wire::batch::{
+use exchange_messages::batch::{
     Custodian, ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Origin, Partner, RefusalDetail, Resolve,
     Transfer,
 };
-use wire::command::{AmountRule, HoldAction, TransferMode};
-use wire::customers::owner_in_name;
-use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
-use wire::strings::IdString;
-use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
-use wire::{AccountName, AttachmentKind, Attachments, ParticipantId};
+use exchange_messages::customers::owner_in_name;
+use exchange_messages::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
+use exchange_messages::strings::{AddString, AttachedStrings, IdString};
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{
+    AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, ExchangeRules, Money, ParticipantId,
+};
+use wire::{AttachmentBuffer, Attachments, Nanos, SessionId};
 
 /// The maximum number of holds to expire before any one command. This bounds the delay to a few milliseconds.
 const EXPIRED_AT_ONCE: usize = 10_000;

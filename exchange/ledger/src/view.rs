@@ -1,8 +1,9 @@
 //! Read access to opened accounts and holds.
 
 use crate::Ledger;
-use wire::command::{AccountStatus, Overdraft};
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::Nanos;
 
 /// An open hold: money reserved for a pending transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,8 +40,8 @@ impl Ledger {
 
     /// The full string of an account name, even if it is too long for its 20-byte key.
     #[must_use]
-    pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {
-        use wire::strings::IdString;
+    pub fn account_string(&self, name: AccountName) -> exchange_messages::strings::IdString<'_> {
+        use exchange_messages::strings::IdString;
         let kept = self.strings.kept.get(&crate::strings::of_account(name));
         kept.map_or_else(|| IdString::Key(name.text()), |string| IdString::Attached(string))
     }

@@ -3,12 +3,13 @@
 
 use crate::archived::{TimedRecords, first_readable, remove_records};
 use crate::{Candle, Candles, ClosedCandle, DerivedFile, Resolution};
+use exchange_messages::InstrumentId;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use wire::{InstrumentId, Nanos};
+use wire::Nanos;
 use zerocopy::{FromZeros, IntoBytes};
 
 /// Candles are written in batches of this size, so that files are opened less often.

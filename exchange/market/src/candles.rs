@@ -1,13 +1,14 @@
 //! OHLCV candles: the open, high, low and close prices and the volume of each interval. Candles are not
 //! adjusted when a trade is busted later; the reports show the corrected trades.
 
+use exchange_messages::calendar::Date;
+use exchange_messages::{InstrumentId, Price, Qty};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
-use wire::calendar::Date;
-use wire::{InstrumentId, Nanos, Price, Qty};
+use wire::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The length of a candle. Candles are aligned to the calendar in UTC, weeks to Mondays.

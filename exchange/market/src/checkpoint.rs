@@ -2,9 +2,9 @@
 
 use crate::candle_store::CandleFile;
 use crate::{Candle, CandleStore, Candles, Market, RecentTrades, Resolution, Trade, TradeStatus};
+use exchange_messages::InstrumentId;
 use persist::{Malformed, Persist, Reader, persist, persist_bytes, persist_enum};
 use std::collections::VecDeque;
-use wire::InstrumentId;
 
 persist_enum!(TradeStatus { Done = 1, Corrected = 2, Busted = 3 });
 persist_enum!(Resolution { Second = 0, Minute = 1, FiveMinutes = 2, Hour = 3, Day = 4, Week = 5, Month = 6 });

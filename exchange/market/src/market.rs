@@ -2,12 +2,13 @@
 
 use crate::candles::{Candles, ClosedCandle};
 use crate::trades::{RecentTrades, Trade, TradeStatus};
+use exchange_messages::contracts::ContractState;
+use exchange_messages::event::TradeSide;
+use exchange_messages::terms::Side;
+use exchange_messages::{EventData, ExchangeEvent, InstrumentId};
 use follower::View;
 use orders::{Books, Inconsistent, LevelView, Touched};
-use wire::contracts::{ContractEvent, ContractState};
-use wire::event::TradeSide;
-use wire::terms::Side;
-use wire::{Event, EventData, InstrumentId};
+use wire::Event;
 
 /// The capacity of a [`Market`].
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +40,7 @@ pub struct Change {
 #[inline]
 #[must_use]
 pub fn removed_contract(event: &Event<'_>) -> Option<InstrumentId> {
-    let ContractEvent::ContractChanged(changed) = event.contract()? else { return None };
+    let changed: &exchange_messages::event::ContractChanged = event.body()?;
     (changed.contract.state == ContractState::Removed).then_some(changed.instrument)
 }
 

@@ -1,9 +1,10 @@
 //! The recent trades of the exchange, with their later corrections.
 
+use exchange_messages::event::{Filled, Liquidity, TradeSide};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, Price, Qty, TradeId};
 use std::collections::VecDeque;
-use wire::event::{Filled, Liquidity, TradeSide};
-use wire::terms::Side;
-use wire::{InstrumentId, Nanos, Price, Qty, TradeId};
+use wire::Nanos;
 
 /// The state of a trade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -10,18 +10,19 @@ use crate::rulebook::{self, PendingEvents};
 use crate::{Fault, Inconsistent, Instrument, Limits, OrderQueue, Touched, capacity_for};
 use book::auction::{Auction, MarketOrders, Uncrossing};
 use book::{Direction, LadderId, Level, OrderStore, Room, Slot};
+use exchange_messages::event::{
+    Cancelled, Filled, Liquidity, OrderView, PhaseChanged, Replaced, Restated, TradeBusted, TradeCorrected,
+    Triggered,
+};
+use exchange_messages::terms::{EngineLimit, Phase, Side};
+use exchange_messages::{
+    EventData, EventExtension, ExchangeEvent, ExchangeRules, InstrumentId, OrderId, Price, Qty,
+};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
-use wire::event::{
-    Cancelled, EventHeader, Filled, Liquidity, OrderView, PhaseChanged, Replaced, Restated, TradeBusted,
-    TradeCorrected, Triggered,
-};
-use wire::terms::{EngineLimit, Phase, Side};
-use wire::{
-    Event, EventData, EventExtension, ExtraEvent, InstrumentId, OrderId, Outbound, Price, Qty, Rules,
-    SessionId,
-};
+use wire::event::EventHeader;
+use wire::{Event, Outbound, Rules, SessionId};
 
 /// The sort direction of each instrument's five ladders: bids, offers, buy stops, sell stops, and orders
 /// waiting for the closing auction. During an auction call, the last ladder also holds market orders, under
@@ -296,7 +297,7 @@ impl Books {
         if header.copied().is_some() {
             return Ok(Touched::Nothing);
         }
-        let Some(data) = event.base_data().map_err(Fault::Body)?.and_then(EventData::normalized) else {
+        let Some(data) = event.known_data().map_err(Fault::Body)? else {
             return Ok(Touched::Nothing);
         };
         match data {
@@ -355,16 +356,13 @@ impl Books {
                     }
                     // `BandsChanged` can move the indicative auction price, for example when a bust changes
                     // the reference price. Report the whole instrument as touched.
-                    EventData::BandsChanged(body) if self.market_orders_name_no_price() => {
-                        match event.extra() {
-                            Some(ExtraEvent::UnfundedBuysChanged(_, Qty(0))) => {
-                                self.unfunded_buys.remove(&{ body.instrument });
-                            }
-                            Some(ExtraEvent::UnfundedBuysChanged(_, qty)) => {
-                                self.unfunded_buys.insert(body.instrument, qty);
-                            }
-                            _ => {}
-                        }
+                    EventData::BandsChanged(_) | EventData::MarketChanged(_)
+                        if self.market_orders_name_no_price() => {}
+                    EventData::UnfundedBuysChanged(body, Qty(0)) => {
+                        _ = self.unfunded_buys.remove(&{ body.instrument })
+                    }
+                    EventData::UnfundedBuysChanged(body, qty) => {
+                        _ = self.unfunded_buys.insert(body.instrument, qty)
                     }
                     EventData::InstrumentDefined(_) => LADDERS.iter().for_each(|direction| {
                         self.store.open(*direction);
@@ -552,7 +550,7 @@ impl Books {
         self.store.reduce(slot, Qty({ before.leaves }.0 - { after.leaves }.0));
         self.store.order_mut(slot).view = after;
         let price = self.price(slot);
-        if event.attachments().get(wire::AttachmentKind::Requoted).is_none() {
+        if event.attachments().get(exchange_messages::AttachmentKind::Requoted).is_none() {
             self.pending.self_trade_prevented(after.order, price.is_some());
         }
         Ok(self.touched(&after, price, price))

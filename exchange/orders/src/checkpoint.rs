@@ -9,8 +9,9 @@ use crate::order_table::OrderTable;
 use crate::rulebook::PendingEvents;
 use crate::{Books, Execution, ExecutionState, Instrument, OrderManager, OrderQueue, Party, TrackedOrder};
 use book::{LadderId, Slot};
+use exchange_messages::{ExchangeRules, OrderId, Qty};
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_all, write_map};
-use wire::{OrderId, Qty, ReportSeq, SessionId};
+use wire::{ReportSeq, SessionId};
 
 /// A sanity limit on the capacity read from a checkpoint. It is more than any engine supports.
 const MOST_OPEN_ORDERS: u32 = 1 << 30;

@@ -2,16 +2,17 @@
 //! must follow from its previous state.
 
 use crate::{Fault, Inconsistent, Part};
+use exchange_messages::event::{
+    Accepted, CancelReason, Cancelled, Filled, OrderStatus, OrderView, Replaced, Restated, Triggered,
+};
+use exchange_messages::extension::OrderState;
+use exchange_messages::stops::StopLoss;
+use exchange_messages::terms::{MAX_PRICE, MAX_QTY};
+use exchange_messages::{Notional, OrderId, Price, Qty};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::event::{
-    Accepted, CancelReason, Cancelled, EventHeader, Filled, OrderStatus, OrderView, Replaced, Restated,
-    Triggered,
-};
-use wire::extension::OrderState;
-use wire::stops::StopLoss;
-use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Event, Notional, OrderId, Outbound, Price, Qty, ReportSeq, SessionId};
+use wire::event::EventHeader;
+use wire::{Event, Outbound, ReportSeq, SessionId};
 
 /// Returns `reported` if it equals `expected`, or else a fault that names the first differing field.
 fn check_equal(expected: &OrderView, reported: &OrderView) -> Result<OrderView, Fault> {
@@ -100,7 +101,9 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     let differs = |part| Fault::Differs { order: before.order, part };
     let (was, is) = (before.terms, body.order.terms);
     check_range(&body.order)?;
-    let kept = |terms: &wire::terms::Terms| (terms.instrument, terms.side, terms.order_type, terms.min_qty);
+    let kept = |terms: &exchange_messages::terms::Terms| {
+        (terms.instrument, terms.side, terms.order_type, terms.min_qty)
+    };
     if kept(&was) != kept(&is) {
         return Err(differs(Part::Terms));
     }
@@ -224,7 +227,7 @@ impl ReportSequences {
     pub(crate) fn check(&self, header: &EventHeader) -> Result<(), Fault> {
         let (session, found) = (header.recipient(), header.report);
         let last = self.last(session);
-        if found == ReportSeq(1) && header.kind == wire::EventKind::SessionNumbers as u8 {
+        if found == ReportSeq(1) && header.kind == exchange_messages::EventKind::SessionNumbers as u8 {
             // A logon can restart the session's report numbers at 1.
             return Ok(());
         }

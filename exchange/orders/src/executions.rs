@@ -1,10 +1,12 @@
 //! The executions of the day, each with both sides and its later corrections.
 
 use crate::Fault;
+use exchange_messages::event::{Filled, Liquidity, TradeSide};
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, TradeId};
 use std::collections::VecDeque;
-use wire::event::{EventHeader, Filled, Liquidity, TradeSide};
-use wire::terms::Side;
-use wire::{AccountId, ClOrdId, InstrumentId, Money, Nanos, OrderId, Price, Qty, SessionId, TradeId};
+use wire::event::EventHeader;
+use wire::{Nanos, SessionId};
 
 /// One side of an execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,12 +2,13 @@
 
 use crate::Fault;
 use crate::rulebook;
+use exchange_messages::attachment::LastPrice;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{InstrumentTerms, Phase, Terms};
+use exchange_messages::{EventData, InstrumentId, Price};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::attachment::LastPrice;
-use wire::market::MarketTerms;
-use wire::terms::{InstrumentTerms, Phase, Terms};
-use wire::{Event, EventData, InstrumentId, Price};
+use wire::Event;
 
 /// An instrument with its current terms and prices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +96,9 @@ impl Instruments {
                 }
                 id
             }
-            EventData::BandsChanged(body) => body.instrument,
+            EventData::BandsChanged(body)
+            | EventData::MarketChanged(body)
+            | EventData::UnfundedBuysChanged(body, _) => body.instrument,
             EventData::LeadChanged(body) => body.instrument,
             EventData::AuctionUncrossed(body) => body.instrument,
             _ => return Ok(None),
@@ -111,7 +114,9 @@ impl Instruments {
                 self.insert(Instrument { terms, last: Price(0), reference: { terms.bands }.reference });
             }
             EventData::PhaseChanged(body) => self.change(body.instrument, |it| it.terms.phase = body.phase),
-            EventData::BandsChanged(body) => self.change(body.instrument, |it| {
+            EventData::BandsChanged(body)
+            | EventData::MarketChanged(body)
+            | EventData::UnfundedBuysChanged(body, _) => self.change(body.instrument, |it| {
                 it.terms.bands = body.bands;
                 it.reference = { body.bands }.reference;
             }),

@@ -32,7 +32,7 @@
 //!   can therefore be crossed between the events of one command, even in continuous trading.
 //!   [`Books::is_settled`] tells whether more events must follow.
 //! - During an auction call, market orders have their own queue ([`Books::market_orders`]). Before rules
-//!   version 6, they rest in the book at their protection price, which [`wire::terms::Bands::protection`]
+//!   version 6, they rest in the book at their protection price, which [`exchange_messages::terms::Bands::protection`]
 //!   computes from the bands and the reference price at entry.
 //! - [`Books::indicative`] is the price at which an auction would uncross now.
 //! - An iceberg whose displayed quantity is exhausted goes to the back of its level, except in an auction,

@@ -12,12 +12,13 @@ use crate::{
     Execution, Fault, Inconsistent, Instrument, Limits, OrderQueue, Outcome, State, TrackedOrder,
     capacity_for, rulebook,
 };
-use wire::event::{EventHeader, Filled, OrderView, Replaced, TradeSide};
-use wire::terms::{EngineLimit, Phase};
-use wire::{
-    AttachmentKind, ClOrdId, Event, EventData, EventExtension, InstrumentId, OrderId, Outbound, ReportSeq,
-    SessionId, TradeId,
+use exchange_messages::event::{Filled, OrderView, Replaced, TradeSide};
+use exchange_messages::terms::{EngineLimit, Phase};
+use exchange_messages::{
+    AttachmentKind, ClOrdId, EventData, EventExtension, ExchangeEvent, InstrumentId, OrderId, TradeId,
 };
+use wire::event::EventHeader;
+use wire::{Event, Outbound, ReportSeq, SessionId};
 
 /// Tracks the state of orders, executions and instruments by applying the event stream. The crate's
 /// documentation says which events are needed.
@@ -152,7 +153,7 @@ impl OrderManager {
         if header.copied().is_some() {
             return Ok(Outcome::Nothing);
         }
-        let Some(data) = event.base_data().map_err(Fault::Body)?.and_then(EventData::normalized) else {
+        let Some(data) = event.known_data().map_err(Fault::Body)? else {
             return Ok(Outcome::Nothing);
         };
         if let EventData::Filled(body) = data {

@@ -1,12 +1,13 @@
 //! Stores all open orders and the day's most recently finished ones.
 
 use crate::{Fault, Limits};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::{ClOrdId, Notional, OrderId, Qty};
 use hashbrown::HashMap;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::VecDeque;
-use wire::event::{OrderStatus, OrderView};
-use wire::{ClOrdId, Nanos, Notional, OrderId, Qty, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The state of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,9 +1,10 @@
 //! The results of applying an event: what it changed, or how it contradicts earlier events.
 
+use exchange_messages::event::{CancelReason, OrderView};
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, InstrumentId, OrderId, Price, Qty, TradeId};
 use thiserror::Error;
-use wire::event::{CancelReason, OrderView};
-use wire::terms::Side;
-use wire::{ClOrdId, FrameError, InstrumentId, OrderId, Outbound, Price, Qty, ReportSeq, SessionId, TradeId};
+use wire::{FrameError, Outbound, ReportSeq, SessionId};
 
 /// What an event changed for an [`crate::OrderManager`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Mirrors the matching rules (docs/internals/matching.md) whose results no event reports: where an order
 //! rests, and which events a command must still produce.
 
-use wire::event::{CancelReason, Filled, Liquidity, OrderView};
-use wire::terms::{OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
-use wire::{OrderId, Price, Qty};
+use exchange_messages::event::{CancelReason, Filled, Liquidity, OrderView};
+use exchange_messages::terms::{OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{OrderId, Price, Qty};
 
 /// The queue of an instrument that an order is in, or would be in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

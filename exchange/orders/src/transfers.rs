@@ -4,11 +4,12 @@
 //! Events do not always repeat them. Only the first leg of a multi-leg transfer carries the value date and
 //! metadata, and the post of a hold carries at most the hold's code and reference.
 
+use exchange_messages::batch::{Label, MovementId, Rebook, Reverses, ValueDate};
+use exchange_messages::terms::TransferMode;
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, EventData, ExchangeEvent, ParticipantId};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::BTreeMap;
-use wire::batch::{Label, MovementId, Rebook, Reverses, ValueDate};
-use wire::terms::TransferMode;
-use wire::{AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventData, Nanos, ParticipantId};
+use wire::{Attachments, Event, Nanos};
 
 /// The optional parts of a request that moves money.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

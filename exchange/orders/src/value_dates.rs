@@ -4,11 +4,12 @@
 //! counts only if its sender had the right [`LedgerRights::VALUE_DATES`] when the request was executed. Granting or
 //! revoking the right changes no earlier posting, so an answer for a position of the log never changes.
 
+use exchange_messages::batch::{Custodian, LedgerRights, Rebook, ValueDate};
+use exchange_messages::terms::TransferMode;
+use exchange_messages::{AccountId, ClOrdId, EventData, ParticipantId};
 use persist::persist;
 use std::collections::BTreeMap;
-use wire::batch::{Custodian, LedgerRights, Rebook, ValueDate};
-use wire::terms::TransferMode;
-use wire::{AccountId, ClOrdId, Event, EventData, ExtraEvent, Nanos, ParticipantId};
+use wire::{Event, Nanos};
 
 /// Follows the operators' grants, and carries a request's value date over to its later events.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl ValueDateTracker {
         sender: Option<ParticipantId>,
     ) -> Option<Nanos> {
         let attached = event.attachments();
-        if let Some(ExtraEvent::LedgerRightsChanged(body, rights)) = ExtraEvent::of(data, attached) {
+        if let EventData::LedgerRightsChanged(body, rights) = data {
             self.named.remove(&{ body.participant });
             self.named
                 .extend(rights.has(LedgerRights::VALUE_DATES).then_some((body.participant, rights.bits)));

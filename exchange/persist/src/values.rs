@@ -1,19 +1,21 @@
 //! `Persist` implementations for numbers, `wire` types and collections.
 
 use crate::{Malformed, Persist, Reader, persist, persist_bytes, write_all, write_map};
-use hashbrown::HashMap;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hash::{BuildHasher, Hash};
-use wire::calendar::Date;
-use wire::event::{CancelReason, Liquidity, OrderStatus, OrderView, RejectReason};
-use wire::terms::{
+use exchange_messages::calendar::Date;
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, OrderView, RejectReason};
+use exchange_messages::terms::{
     AccountStatus, Checks, InstrumentTerms, OrderType, Overdraft, PostOnly, SelfTrade, Side, Terms,
     TimeInForce,
 };
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, Notional, OrderId,
+    ParticipantId, ParticipantName, Price, Qty, Symbol, TradeId,
+};
+use hashbrown::HashMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{BuildHasher, Hash};
 use wire::{
-    AccountId, AccountName, Chain, ClOrdId, CurrencyCode, CurrencyId, Epoch, InstrumentId, Money, Nanos,
-    Notional, OperatorName, OrderId, Outbound, ParticipantId, ParticipantName, Position, Price, Qty,
-    ReasonText, ReportSeq, Rules, Seq, SessionId, Symbol, TradeId,
+    Chain, Epoch, Nanos, OperatorName, Outbound, Position, ReasonText, ReportSeq, Rules, Seq, SessionId,
 };
 
 persist_bytes!(u8, u16, u32, u64, u128, i64, i128);

@@ -2,7 +2,8 @@
 
 use crate::Text;
 use crate::record::records;
-use wire::{AccountId, CurrencyId, InstrumentId, Money, Nanos, Outbound, Qty};
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Qty};
+use wire::{Nanos, Outbound};
 
 records! {
     /// Asks for the balances and positions of one of the participant's accounts. A RequestRejected for it has

@@ -1,10 +1,11 @@
-//! Messages for orders with any combination of details and [optional attributes](wire::attributes).
+//! Messages for orders with any combination of details and [optional attributes](exchange_messages::attributes).
 
 use crate::Text;
 use crate::details::{Party, ShortSale};
 use crate::orders::OrderTerms;
 use crate::record::records;
-use wire::{AccountId, Money, OrderId, SessionId};
+use exchange_messages::{AccountId, Money, OrderId};
+use wire::SessionId;
 
 records! {
     /// A new order that can have everything that a NewOrder, a DetailedOrder and a ConditionalOrder can.
@@ -59,7 +60,7 @@ records! {
 impl AttributeValue {
     /// The entry for an attribute of the table.
     #[must_use]
-    pub const fn new(attribute: &wire::attributes::Attribute, value: i64) -> Self {
+    pub const fn new(attribute: &exchange_messages::attributes::Attribute, value: i64) -> Self {
         Self { attribute_id: attribute.id, attribute_value: value }
     }
 }

@@ -2,8 +2,9 @@
 
 use crate::Text;
 use crate::record::records;
-use wire::contracts::ContractState;
-use wire::{AccountId, InstrumentId, Money, Nanos, Outbound, Price, SessionId};
+use exchange_messages::contracts::ContractState;
+use exchange_messages::{AccountId, InstrumentId, Money, Price};
+use wire::{Nanos, Outbound, SessionId};
 
 records! {
     /// Asks for the terms of contracts.

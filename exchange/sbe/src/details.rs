@@ -3,7 +3,8 @@
 use crate::Text;
 use crate::orders::OrderTerms;
 use crate::record::{enums, records};
-use wire::{AccountId, Money, OrderId, SessionId};
+use exchange_messages::{AccountId, Money, OrderId};
+use wire::SessionId;
 
 enums! {
     /// The mark of a short sale, with the values of Side (54) in FIX.

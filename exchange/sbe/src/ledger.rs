@@ -3,10 +3,11 @@
 use crate::member::{Member, write_group_header};
 use crate::record::{Record, enums, records};
 use crate::{Bytes, Message, Text, framing};
-use wire::batch::{self, RefusalDetail, ValueDate};
-use wire::event::RejectReason;
-use wire::terms::HoldAction;
-use wire::{AccountId, CurrencyId, Money, Nanos, Outbound, Seq, SessionId};
+use exchange_messages::batch::{RefusalDetail, ValueDate};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{AccountId, CurrencyId, Money, batch};
+use wire::{Nanos, Outbound, Seq, SessionId};
 
 enums! {
     /// What an [`Operation`] does.
@@ -245,8 +246,11 @@ impl Operation {
             OperationKind::Send => size_of::<batch::Remit>(),
         };
         let value_date = if self.value_date == Nanos(0) { 0 } else { size_of::<ValueDate>() };
-        let key = if self.on_behalf_of == SessionId(0) { 0 } else { size_of::<wire::keys::ActsFor>() };
-        let attached = |string: &Text| if wire::strings::is_attached(string) { 1 + string.len() } else { 0 };
+        let key =
+            if self.on_behalf_of == SessionId(0) { 0 } else { size_of::<exchange_messages::keys::ActsFor>() };
+        let attached = |string: &Text| {
+            if exchange_messages::strings::is_attached(string) { 1 + string.len() } else { 0 }
+        };
         let has_name = self.kind == OperationKind::Open && self.from_account != self.operation_id;
         let strings = attached(&self.operation_id) + if has_name { attached(&self.from_account) } else { 0 };
         batch::operation_len(

@@ -1,9 +1,10 @@
 //! Messages for each instrument's trading parameters (ticks, lots, price bands) and trading phase.
 
 use crate::record::records;
-use wire::auction::{CallReason, Corridor};
-use wire::terms::Phase;
-use wire::{CurrencyId, InstrumentId, Money, Nanos, Price, Qty};
+use exchange_messages::auction::{CallReason, Corridor};
+use exchange_messages::terms::Phase;
+use exchange_messages::{CurrencyId, InstrumentId, Money, Price, Qty};
+use wire::Nanos;
 
 records! {
     /// Asks for the tick tables, bands, corridors and currencies of instruments.

@@ -2,20 +2,18 @@
 
 use crate::record::{DecodeError, Record};
 use crate::schema::{MemberName, Schema};
-use smallvec::SmallVec;
-use std::fmt;
-use wire::auction::{CallReason, Corridor};
-use wire::batch::RefusalDetail;
-use wire::contracts::ContractState;
-use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
-use wire::terms::{
+use exchange_messages::auction::{CallReason, Corridor};
+use exchange_messages::batch::RefusalDetail;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use exchange_messages::quotes::{PullReason, QuoteAction, QuoteStatus};
+use exchange_messages::terms::{
     CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce, Trading,
 };
-use wire::{
-    AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
-    SessionId, TradeId,
-};
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Notional, OrderId, Price, Qty, TradeId};
+use smallvec::SmallVec;
+use std::fmt;
+use wire::{Nanos, Outbound, Seq, SessionId};
 use zerocopy::TryFromBytes;
 
 /// SBE's value for an absent enum.

@@ -4,11 +4,13 @@ use crate::member::Member;
 use crate::record::{DecodeError, Record, enums, records};
 use crate::schema::{MemberName, Schema};
 use crate::{Bytes, Text};
-use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-use wire::terms::{MassScope, OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce, Trading};
-use wire::{
-    AccountId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId, TradeId,
+use exchange_messages::attachment::TooOld;
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use exchange_messages::terms::{
+    MassScope, OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce, Trading,
 };
+use exchange_messages::{AccountId, InstrumentId, Money, Notional, OrderId, Price, Qty, TradeId};
+use wire::{Nanos, Outbound, SessionId};
 
 enums! {
     /// What an [`ExecutionReport`] reports.
@@ -383,5 +385,14 @@ impl MassCancel {
             on_behalf_of: SessionId(0),
             request_id: request_id.into(),
         }
+    }
+}
+
+impl RequestRejected {
+    /// Whether the request waited too long in the exchange. It has had no effect, and may be sent again.
+    #[must_use]
+    pub fn is_too_old(&self) -> bool {
+        // The schema's reasons cannot grow without breaking generated decoders, so the text carries this one.
+        self.reason == TooOld::REASON && *self.text == *TooOld::TEXT.as_bytes()
     }
 }

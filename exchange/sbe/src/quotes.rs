@@ -2,10 +2,11 @@
 
 use crate::Text;
 use crate::record::records;
-use wire::event::RejectReason;
-use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
-use wire::terms::SelfTrade;
-use wire::{AccountId, InstrumentId, Nanos, Outbound, Price, Qty};
+use exchange_messages::event::RejectReason;
+use exchange_messages::quotes::{PullReason, QuoteAction, QuoteStatus};
+use exchange_messages::terms::SelfTrade;
+use exchange_messages::{AccountId, InstrumentId, Price, Qty};
+use wire::{Nanos, Outbound};
 
 records! {
     /// Enters, changes or cancels quotes. A session has at most one bid and one offer in an instrument. Their

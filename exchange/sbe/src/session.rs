@@ -2,8 +2,8 @@
 
 use crate::Text;
 use crate::record::{enums, records};
-use wire::terms::{CancelWhen, Phase};
-use wire::{CurrencyId, InstrumentId, Price, Qty};
+use exchange_messages::terms::{CancelWhen, Phase};
+use exchange_messages::{CurrencyId, InstrumentId, Price, Qty};
 
 enums! {
     /// Why a gateway rejects a message.

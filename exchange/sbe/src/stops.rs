@@ -3,7 +3,8 @@
 use crate::Text;
 use crate::orders::OrderTerms;
 use crate::record::records;
-use wire::{AccountId, OrderId, Price, SessionId};
+use exchange_messages::{AccountId, OrderId, Price};
+use wire::SessionId;
 
 records! {
     /// A new Limit order with a stop-loss, or a new Stop order that trails. The terms of the latter have the
@@ -70,7 +71,10 @@ impl ConditionalOrder {
     /// A limit order that is good till cancel, with a stop-loss at the market.
     pub fn with_stop_loss(id: impl Into<Text>, terms: OrderTerms, stop_loss_price: Price) -> Self {
         Self {
-            terms: OrderTerms { time_in_force: wire::terms::TimeInForce::GoodTillCancel, ..terms },
+            terms: OrderTerms {
+                time_in_force: exchange_messages::terms::TimeInForce::GoodTillCancel,
+                ..terms
+            },
             account: AccountId(0),
             on_behalf_of: SessionId(0),
             stop_loss_price,
@@ -83,7 +87,8 @@ impl ConditionalOrder {
 
     /// A stop that is good till cancel, and trails by this many ticks. The type and price in `terms` are ignored.
     pub fn trailing(id: impl Into<Text>, terms: OrderTerms, trail_ticks: u32) -> Self {
-        let terms = OrderTerms { order_type: wire::terms::OrderType::Stop, price: Price(0), ..terms };
+        let terms =
+            OrderTerms { order_type: exchange_messages::terms::OrderType::Stop, price: Price(0), ..terms };
         Self { trail_ticks, ..Self::with_stop_loss(id, terms, Price(0)) }
     }
 }

@@ -6,15 +6,15 @@
 mod format;
 mod permissions;
 
-pub use format::{
-    format_any_command, format_attachments, format_command, format_event, format_frame, format_rejection,
-};
+pub use format::{format_attachments, format_command, format_event, format_frame, format_rejection};
 
+use cluster::schema::CommandSummary;
 use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement, Schema};
+use exchange_messages::batch::Operations;
+use exchange_messages::quotes::QuoteEntry;
+use exchange_messages::{Command, ExchangeFrame};
 use std::fmt;
-use wire::batch::Operations;
-use wire::quotes::QuoteEntry;
-use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, FrameError, Rules};
+use wire::{Attachments, Event, Frame, FrameError, Rules};
 
 /// The newest rules version that this build supports.
 pub const KNOWN_RULES: Rules = Rules(10);
@@ -33,22 +33,25 @@ impl Schema for ExchangeSchema {
     }
 
     fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
-        let command = frame.any_command()?;
+        let command = frame.command()?;
         let is_complete = match command {
-            AnyCommand::Extra(ExtraCommand::LedgerBatch(_)) => Operations::of(frame.attachments()).is_ok(),
-            AnyCommand::Extra(ExtraCommand::MassQuote(_)) => {
-                QuoteEntry::all_of(frame.attachments()).is_some()
-            }
+            Command::LedgerBatch(_) => Operations::of(frame.attachments()).is_ok(),
+            Command::MassQuote(_) => QuoteEntry::all_of(frame.attachments()).is_some(),
             _ => true,
         };
         if !is_complete {
             return Err(FrameError::Body { kind: frame.header().kind, have: frame.bytes().len() });
         }
-        Ok(command.from_gateway())
+        Ok(command.kind().from_gateway())
+    }
+
+    fn summarize(&self, kind: u8, body: &[u8]) -> Result<CommandSummary, FrameError> {
+        let command = Command::read(kind, body)?;
+        Ok(CommandSummary { name: command.kind().name(), act: command.act() })
     }
 
     fn required_rules(&self, encoded: &AdminCommand) -> Option<Rules> {
-        encoded.any_command().ok().filter(AnyCommand::from_operator)?;
+        encoded.command().ok().filter(|command| command.kind().from_operator())?;
         rules_of(encoded).ok()
     }
 
@@ -69,20 +72,41 @@ impl Schema for ExchangeSchema {
     }
 }
 
+/// Reads an operator's command to the exchange.
+pub trait ExchangeAdminCommand {
+    /// Decodes the command.
+    ///
+    /// # Errors
+    /// This release does not know the command, or it is malformed.
+    fn command(&self) -> Result<Command<'_>, FrameError>;
+
+    /// The command's attachments.
+    fn attachments(&self) -> Attachments<'_>;
+}
+
+impl ExchangeAdminCommand for AdminCommand {
+    fn command(&self) -> Result<Command<'_>, FrameError> {
+        Command::read(self.kind, self.parts(&ExchangeSchema).0)
+    }
+
+    fn attachments(&self) -> Attachments<'_> {
+        self.parts(&ExchangeSchema).1
+    }
+}
+
 /// The rules version that must be active before this command is sequenced. Older rules would silently ignore some
 /// attachments and some fields of definitions, so such commands wait for the floor.
 ///
 /// # Errors
-/// The command cannot be decoded; see [`AdminCommand::command`].
+/// The command cannot be decoded; see [`ExchangeAdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
-    let command = encoded.any_command()?;
+    let command = encoded.command()?;
     let needs_floor = match command {
-        AnyCommand::Base(Command::DefineCurrency(_) | Command::DefineInstrument(_)) => true,
+        Command::DefineCurrency(_) | Command::DefineInstrument(_) => true,
         // An opening and an activation take effect without the engines' reading their attachments. Supervisors send
         // only the notes that the leader asks for.
-        AnyCommand::Base(Command::Tick(_) | Command::RulesVersion(_))
-        | AnyCommand::Extra(ExtraCommand::AuditNote(_)) => false,
-        _ => !encoded.parts().1.is_empty(),
+        Command::Tick(_) | Command::RulesVersion(_) | Command::AuditNote(_) => false,
+        _ => !encoded.attachments().is_empty(),
     };
     Ok(if needs_floor { command.since().max(Rules::FLOOR) } else { command.since() })
 }

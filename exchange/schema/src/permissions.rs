@@ -1,10 +1,11 @@
 //! The permission and the priority of each command of the exchange's operators.
 
+use crate::ExchangeAdminCommand;
 use cluster::OperatorPermission::{self, Market, Members, Money, Nodes, Recovery};
 use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement};
-use wire::keys::{Scopes, TokenHash};
-use wire::terms::{Phase, Trading};
-use wire::{AnyCommand, AttachmentKind, Command, CommandKind, ExtraCommand, ExtraCommandKind, ParticipantId};
+use exchange_messages::keys::{Scopes, TokenHash};
+use exchange_messages::terms::{Phase, Trading};
+use exchange_messages::{AttachmentKind, Command, CommandKind, ParticipantId};
 
 /// A command kind, the permission that an operator needs for it, and whether it can affect or give access to
 /// participants' money even though that permission is not `money`.
@@ -22,13 +23,13 @@ const COMMANDS: [Row; 43] = [
     // `define`: gives a lead market maker its share of the fills.
     (CommandKind::SetLead as u8, Market, false),
     // `reference`: sets the reference price and the corridors.
-    (ExtraCommandKind::SetReference as u8, Market, false),
+    (CommandKind::SetReference as u8, Market, false),
     // `market`: changes ticks, lots and fees, or delists. Only fees reach money: a rebate gives the taker's fee to the maker.
-    (ExtraCommandKind::SetMarket as u8, Market, true),
+    (CommandKind::SetMarket as u8, Market, true),
     // `contract list`: lists a contract. One without fees reaches no money.
-    (ExtraCommandKind::ListContract as u8, Market, true),
+    (CommandKind::ListContract as u8, Market, true),
     // `contract end`: stops trading in a contract, or changes its expiry.
-    (ExtraCommandKind::EndContract as u8, Market, false),
+    (CommandKind::EndContract as u8, Market, false),
     // `participant`: stops a participant's trading, or allows it.
     (CommandKind::SetTrading as u8, Market, false),
     // `cancel`: cancels an order.
@@ -48,7 +49,7 @@ const COMMANDS: [Row; 43] = [
     // `deposit`, `withdraw`: moves shares.
     (CommandKind::MoveShares as u8, Money, false),
     // `contract settle`: names a contract's final price, and pays its positions.
-    (ExtraCommandKind::SettleContract as u8, Money, false),
+    (CommandKind::SettleContract as u8, Money, false),
     // `limits`: sets the risk limits of an account.
     (CommandKind::SetLimits as u8, Money, false),
     // `account`: freezes, closes or reopens an account, or allows an overdraft.
@@ -56,15 +57,15 @@ const COMMANDS: [Row; 43] = [
     // `move-account`: moves an account to another cluster.
     (CommandKind::MoveAccount as u8, Money, false),
     // `void-hold`: releases a hold that a customer placed.
-    (ExtraCommandKind::VoidHold as u8, Money, false),
+    (CommandKind::VoidHold as u8, Money, false),
     // `ledger-rights`: allows credit, transit accounts, or debits of others' accounts.
-    (ExtraCommandKind::SetLedgerRights as u8, Money, false),
+    (CommandKind::SetLedgerRights as u8, Money, false),
     // `fee-tier`: sets a participant's fees.
-    (ExtraCommandKind::SetFeeTier as u8, Money, false),
+    (CommandKind::SetFeeTier as u8, Money, false),
     // `POST /customers/limits`: sets the risk limits that customers have by default.
-    (ExtraCommandKind::SetCustomerLimits as u8, Money, false),
+    (CommandKind::SetCustomerLimits as u8, Money, false),
     // `POST /customers/terms`: sets customers' shares of the tables, and their self-trade prevention.
-    (ExtraCommandKind::SetCustomerTerms as u8, Members, false),
+    (CommandKind::SetCustomerTerms as u8, Members, false),
     // `define`: adds a participant.
     (CommandKind::DefineParticipant as u8, Members, false),
     // `define`: adds a numbered account.
@@ -78,40 +79,40 @@ const COMMANDS: [Row; 43] = [
     // `reset-session`: resets a session's sequence numbers.
     (CommandKind::ResetSession as u8, Members, false),
     // `revoke-key`: revokes an API key.
-    (ExtraCommandKind::RevokeKey as u8, Members, false),
+    (CommandKind::RevokeKey as u8, Members, false),
     // `define`: lets a session act for a participant. Taking that away reaches no money.
     (CommandKind::AssignSession as u8, Members, true),
     // `define`: gives a session to a CompID.
     (CommandKind::NameSession as u8, Members, true),
     // `create-key`: creates an API key. One that only reads reaches no money.
-    (ExtraCommandKind::CreateKey as u8, Members, true),
+    (CommandKind::CreateKey as u8, Members, true),
     // `trust`: lets a session act for every API key. Ending that reaches no money.
-    (ExtraCommandKind::TrustSession as u8, Members, true),
+    (CommandKind::TrustSession as u8, Members, true),
     // `POST /participants`: creates a customer, which `signup` allows too. One without a key, or with one that only reads, reaches no money.
-    (ExtraCommandKind::CreateCustomer as u8, Members, true),
+    (CommandKind::CreateCustomer as u8, Members, true),
     // `POST /accounts`: decides who gets the money that is sent to a name.
-    (ExtraCommandKind::OpenAccountFor as u8, Members, true),
+    (CommandKind::OpenAccountFor as u8, Members, true),
     // `POST /sessions`: creates a session, or sets its password. Disabling it reaches no money.
-    (ExtraCommandKind::SetSession as u8, Members, true),
+    (CommandKind::SetSession as u8, Members, true),
     // `rules`: activates newer rules.
     (CommandKind::RulesVersion as u8, Nodes, false),
     // `raise-limit`: raises a limit of the exchange.
     (CommandKind::RaiseLimit as u8, Nodes, false),
     // `reset-time`: takes the log's time back.
-    (ExtraCommandKind::ResetTime as u8, Recovery, false),
+    (CommandKind::ResetTime as u8, Recovery, false),
 ];
 
 /// Whether a command sets fees, in its body or in an attachment. Defining a new instrument with all rates at
 /// zero does not count. Changing an existing instrument's rates to zero does, because it waives fees that
 /// applied before.
 fn sets_fees(encoded: &AdminCommand) -> bool {
-    let schedule = encoded.parts().1.get(AttachmentKind::FeeSchedule);
+    let schedule = encoded.attachments().get(AttachmentKind::FeeSchedule);
     let has_rates = schedule.is_some_and(|rates| rates.iter().any(|byte| *byte != 0));
-    match encoded.any_command() {
-        Ok(AnyCommand::Base(Command::DefineInstrument(body))) => {
+    match encoded.command() {
+        Ok(Command::DefineInstrument(body)) => {
             (body.terms.maker_fee, body.terms.taker_fee) != (0, 0) || has_rates
         }
-        Ok(AnyCommand::Extra(ExtraCommand::ListContract(_))) => has_rates,
+        Ok(Command::ListContract(_)) => has_rates,
         _ => schedule.is_some(),
     }
 }
@@ -121,31 +122,27 @@ fn sets_fees(encoded: &AdminCommand) -> bool {
 /// `sets_fees` checks them.
 fn is_harmless(encoded: &AdminCommand) -> bool {
     let only_reads = |scopes| Scopes::READ.includes(scopes);
-    let Ok(command) = encoded.any_command() else { return false };
+    let Ok(command) = encoded.command() else { return false };
     match command {
-        AnyCommand::Base(Command::DefineInstrument(_))
-        | AnyCommand::Extra(ExtraCommand::SetMarket(_) | ExtraCommand::ListContract(_)) => true,
+        Command::DefineInstrument(_) | Command::SetMarket(_) | Command::ListContract(_) => true,
         // A command that withdraws a four-eyes proposal carries only the kind of the proposed command. It
         // cannot show whether a proposed instrument had fees, so withdrawing any such proposal counts as
         // harmless.
-        AnyCommand::Extra(ExtraCommand::WithdrawProposal(body)) => {
-            [CommandKind::DefineInstrument as u8, ExtraCommandKind::ListContract as u8]
-                .contains(&body.proposed)
+        Command::WithdrawProposal(body) => {
+            [CommandKind::DefineInstrument as u8, CommandKind::ListContract as u8].contains(&body.proposed)
         }
-        AnyCommand::Base(Command::AssignSession(body)) => ParticipantId(0) == { body.participant },
-        AnyCommand::Extra(ExtraCommand::CreateKey(body)) => only_reads(body.scopes),
-        AnyCommand::Extra(ExtraCommand::CreateCustomer(body)) => {
-            body.token == TokenHash::NONE || only_reads(body.scopes)
-        }
-        AnyCommand::Extra(ExtraCommand::TrustSession(body)) => body.token == TokenHash::NONE,
-        AnyCommand::Extra(ExtraCommand::SetSession(body)) => body.login.password == TokenHash::NONE,
+        Command::AssignSession(body) => ParticipantId(0) == { body.participant },
+        Command::CreateKey(body) => only_reads(body.scopes),
+        Command::CreateCustomer(body) => body.token == TokenHash::NONE || only_reads(body.scopes),
+        Command::TrustSession(body) => body.token == TokenHash::NONE,
+        Command::SetSession(body) => body.login.password == TokenHash::NONE,
         _ => false,
     }
 }
 
 pub(crate) fn requirement(command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
-    let withdrawn = match command.any_command() {
-        Ok(AnyCommand::Extra(ExtraCommand::WithdrawProposal(body))) => Some(body.proposed),
+    let withdrawn = match command.command() {
+        Ok(Command::WithdrawProposal(body)) => Some(body.proposed),
         _ => None,
     };
     let row = COMMANDS.into_iter().find(|(kind, ..)| *kind == withdrawn.unwrap_or(command.kind));
@@ -153,20 +150,20 @@ pub(crate) fn requirement(command: &AdminCommand) -> Result<Requirement, Instruc
     Ok(Requirement {
         permission,
         reaches_money: sets_fees(command) || (can_reach && !is_harmless(command)),
-        is_signup: kind == ExtraCommandKind::CreateCustomer as u8,
+        is_signup: kind == CommandKind::CreateCustomer as u8,
         is_withdrawal: withdrawn.is_some(),
     })
 }
 
 pub(crate) fn priority(command: &AdminCommand) -> Priority {
-    let is_urgent = match command.any_command() {
-        Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
-        Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
-        Ok(AnyCommand::Extra(ExtraCommand::EndContract(body))) => wire::Nanos(0) == { body.at },
-        Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_) | ExtraCommand::WithdrawProposal(_))) => true,
-        Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
-        Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
-        Ok(AnyCommand::Extra(ExtraCommand::CreateCustomer(_))) => return Priority::Bulk,
+    let is_urgent = match command.command() {
+        Ok(Command::SetPhase(body)) => body.phase == Phase::Halted,
+        Ok(Command::SetTrading(body)) => body.trading == Trading::Stopped,
+        Ok(Command::EndContract(body)) => wire::Nanos(0) == { body.at },
+        Ok(Command::RevokeKey(_) | Command::WithdrawProposal(_)) => true,
+        Ok(Command::TrustSession(body)) => body.token == TokenHash::NONE,
+        Ok(Command::SetSession(body)) => body.login.password == TokenHash::NONE,
+        Ok(Command::CreateCustomer(_)) => return Priority::Bulk,
         _ => false,
     };
     if is_urgent { Priority::Urgent } else { Priority::Normal }
@@ -178,11 +175,12 @@ mod tests {
     use crate::ExchangeSchema;
     use cluster::OperatorPermission::Signup;
     use cluster::{OperatorRequest, Signer};
-    use wire::OperatorName;
-    use wire::extra::{CreateCustomer, CreateKey, SetMarket};
-    use wire::market::{Delisted, Fees};
-    use wire::terms::{OperatorAction, Verification};
-    use wire::{AccountName, AttachmentBuffer, InstrumentId, Nanos};
+    use exchange_messages::command::{CreateCustomer, CreateKey, SetMarket};
+    use exchange_messages::market::{Delisted, Fees};
+    use exchange_messages::terms::Verification;
+    use exchange_messages::{AccountName, InstrumentId};
+    use wire::operators::OperatorAction;
+    use wire::{AttachmentBuffer, Nanos, OperatorName};
     use zerocopy::IntoBytes;
 
     fn of_kind(kind: u8) -> OperatorRequest {
@@ -208,14 +206,7 @@ mod tests {
     #[test]
     fn exactly_the_commands_of_operators_need_a_permission() {
         for kind in CommandKind::ALL {
-            assert_eq!(
-                of_kind(*kind as u8).requirement(&ExchangeSchema).is_ok(),
-                kind.from_operator(),
-                "{kind:?}"
-            );
-        }
-        for kind in ExtraCommandKind::ALL {
-            use ExtraCommandKind::{AuditNote, Propose, WithdrawProposal};
+            use CommandKind::{AuditNote, Propose, WithdrawProposal};
             // A proposal and its withdrawal need the permission of the proposed command. Only supervisors
             // issue audit notes.
             let has_none = !kind.from_operator() || matches!(kind, Propose | WithdrawProposal | AuditNote);
@@ -229,7 +220,7 @@ mod tests {
         for (kind, permission, reaches_money) in COMMANDS {
             let request = of_kind(kind);
             for own in all {
-                let signs_up = own == Signup && kind == ExtraCommandKind::CreateCustomer as u8;
+                let signs_up = own == Signup && kind == CommandKind::CreateCustomer as u8;
                 let expected = if own == permission || signs_up { Ok(()) } else { lacks(permission) };
                 assert_eq!(check(&request, &[], &[("a", &[own])]), expected, "{kind:#x} by {own}");
                 let approved = check(&request, &[permission], &[("a", &all[..]), ("b", &[own])]);
@@ -249,13 +240,19 @@ mod tests {
 
     #[test]
     fn a_listing_with_fees_in_its_body_or_in_any_tier_needs_what_money_needs() {
-        use wire::terms::InstrumentTerms;
-        let free =
-            InstrumentTerms::plain(InstrumentId(1), Default::default(), 0, wire::Price(1), wire::Qty(1));
+        use exchange_messages::terms::InstrumentTerms;
+        let free = InstrumentTerms::plain(
+            InstrumentId(1),
+            Default::default(),
+            0,
+            exchange_messages::Price(1),
+            exchange_messages::Qty(1),
+        );
         let list = |terms, tiers: &[Fees]| {
             let mut attached = AttachmentBuffer::default();
             attached.add_bytes(AttachmentKind::FeeSchedule, tiers.as_bytes());
-            let command = AdminCommand::of(&wire::command::DefineInstrument { terms }).with(attached.get());
+            let command = AdminCommand::of(&exchange_messages::command::DefineInstrument { terms })
+                .with(attached.get());
             check(&OperatorRequest::Command(command), &[Money], &[("a", &[Market])])
         };
         let zero = Fees::default();
@@ -267,11 +264,12 @@ mod tests {
 
     #[test]
     fn a_contract_is_listed_by_one_operator_unless_it_has_fees() {
-        let kind = ExtraCommandKind::ListContract as u8;
+        let kind = CommandKind::ListContract as u8;
         let list = |fees: Fees| {
             let mut attached = AttachmentBuffer::default();
             attached.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
-            let command = AdminCommand { kind, body: vec![0; size_of::<wire::extra::ListContract>()] };
+            let command =
+                AdminCommand { kind, body: vec![0; size_of::<exchange_messages::command::ListContract>()] };
             check(&OperatorRequest::Command(command.with(attached.get())), &[Money], &[("a", &[Market])])
         };
         assert_eq!(list(Fees::default()), Ok(()));
@@ -294,7 +292,7 @@ mod tests {
     fn of_the_changes_of_a_market_only_fees_need_what_money_needs() {
         let market = SetMarket { instrument: InstrumentId(1), act: OperatorAction::default() };
         let change = |attached: &AttachmentBuffer| {
-            let request = OperatorRequest::Command(AdminCommand::of_extra(&market).with(attached.get()));
+            let request = OperatorRequest::Command(AdminCommand::of(&market).with(attached.get()));
             check(&request, &[Money], &[("a", &[Market])])
         };
         let mut attached = AttachmentBuffer::of(&Delisted(1));
@@ -312,8 +310,8 @@ mod tests {
             let (name, account) = (Default::default(), AccountName::default());
             let verification = Verification::Verified;
             let customer = CreateCustomer { name, account, verification, scopes, expires, token, act };
-            let [key, customer] = [AdminCommand::of_extra(&key), AdminCommand::of_extra(&customer)]
-                .map(OperatorRequest::Command);
+            let [key, customer] =
+                [AdminCommand::of(&key), AdminCommand::of(&customer)].map(OperatorRequest::Command);
             for request in [&key, &customer] {
                 let expected = if scopes == Scopes::READ { Ok(()) } else { lacks(Money) };
                 assert_eq!(check(request, &[Money], &[("a", &[Members])]), expected, "{scopes}");

@@ -3,10 +3,11 @@
 
 use crate::harness::{CLIENTS, Harness, HarnessConfig};
 use crate::network::Network;
+use exchange_messages::event::EventData;
+use exchange_messages::{Command, ExchangeEvent, ExchangeFrame};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::event::EventData;
-use wire::{Command, Frame};
+use wire::Frame;
 
 #[derive(Clone, Debug)]
 enum Act {

@@ -2,9 +2,10 @@
 
 use crate::harness::{Harness, HarnessConfig};
 use crate::logons::logon_with_fields;
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen};
 use fix::Version;
 use wire::NodeId;
-use wire::command::{CancelOnDisconnect, CancelWhen, GatewayPresence, Presence, Tick};
+use wire::command::{GatewayPresence, Presence, Tick};
 
 fn with_cancel_on_disconnect(when: CancelWhen, after_ms: u32) -> Harness {
     let cancel = CancelOnDisconnect { when, reserved: 0, after_ms };

@@ -2,7 +2,8 @@
 
 use crate::exchange::{ACKS, LOGGERS};
 use crate::harness::{Harness, HarnessConfig};
-use wire::event::EventData;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::EventData;
 use wire::{Epoch, Event, Nanos, Outbound, Position};
 
 /// Client 0 is logged on, and has sent an order that is sequenced and executed, but not committed.

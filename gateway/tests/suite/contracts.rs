@@ -4,15 +4,18 @@ use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig, START};
 use crate::poss_dup::end_day;
 use cluster::AdminCommand;
-use fix::Version;
-use wire::command::{DefineAccount, DropCopy, MassScope, MoveMoney, SetDropCopy, Transfer};
-use wire::contracts::{MAX_DESCRIPTION_LEN, PositionShrank};
-use wire::event::{FIRST_SKIPPABLE_KIND, InstrumentDefined};
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, CurrencyId, EventKind, InstrumentId, Money, Nanos,
-    ParticipantId, Price, Qty, Symbol,
+use exchange_messages::ExchangeEvent;
+use exchange_messages::command::{
+    DefineAccount, EndContract, ListContract, MoveMoney, SetDropCopy, SettleContract,
 };
+use exchange_messages::contracts::{MAX_DESCRIPTION_LEN, PositionShrank};
+use exchange_messages::event::{FIRST_SKIPPABLE_KIND, InstrumentDefined};
+use exchange_messages::terms::{DropCopy, MassScope, Transfer};
+use exchange_messages::{
+    AccountId, AttachmentKind, CurrencyId, EventKind, InstrumentId, Money, ParticipantId, Price, Qty, Symbol,
+};
+use fix::Version;
+use wire::{AttachmentBuffer, Nanos};
 
 pub(crate) const QUESTION: &str = "Will it rain in Zürich? 58=no";
 pub(crate) const EXPIRY: Nanos = Nanos(START.0 + 3_600 * Nanos::SECOND.0);
@@ -36,7 +39,7 @@ pub(crate) fn list(harness: &mut Harness, symbol: &str, description: &str) -> In
     };
     let mut attached = AttachmentBuffer::default();
     attached.add_bytes(AttachmentKind::Description, description.as_bytes());
-    harness.core.stamp_operator_command(harness.now, AdminCommand::of_extra(&listing).with(attached.get()));
+    harness.core.stamp_operator_command(harness.now, AdminCommand::of(&listing).with(attached.get()));
     harness.settle();
     harness.events().filter_map(|event| event.body::<InstrumentDefined>()).last().unwrap().terms.instrument
 }

@@ -4,8 +4,10 @@
 use crate::definitions::{self, Exchange};
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::*;
 use fix::Version;
-use wire::command::*;
 use wire::*;
 
 fn with_fix42_clients() -> Harness {

@@ -2,9 +2,10 @@
 
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::TradeId;
+use exchange_messages::command::{BustTrade, SetDropCopy};
+use exchange_messages::terms::{DropCopy, MassScope};
 use fix::Version;
-use wire::TradeId;
-use wire::command::{BustTrade, DropCopy, MassScope, SetDropCopy};
 
 /// The client that gets copies of client 0's reports.
 const READER: usize = 3;

@@ -16,6 +16,10 @@ use cluster::{
     Disputes, Electorate, Envelope, GatewayInstance, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message,
     NodeHeartbeat, Role, StreamState, StreamUpdate, Voter, control,
 };
+use exchange_messages::ExchangeFrame;
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::*;
 use gateway::{BackpressureLimits, GatewayPorts, GatewaySettings, SequencerAddresses};
 use node::configuration::Divergence;
 use node::{ControlGroup, MulticastSender, SessionNames, StatusPublisher};
@@ -24,6 +28,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
 use wire::command::*;
 use wire::event;
+use wire::operators::OperatorAction;
 use wire::*;
 use zerocopy::FromBytes;
 
@@ -386,13 +391,13 @@ impl Core {
     /// Sequences the limit on the age of orders, as a leader does from its configuration.
     pub(crate) fn set_max_order_age(&mut self, now: Nanos, limit: Nanos) {
         let Self { intake, frames, frame_stream, .. } = self;
-        let command = app::OwnCommand::of_extra(&wire::extra::SetMaxOrderAge { limit });
+        let command = app::OwnCommand::of(&exchange_messages::command::SetMaxOrderAge { limit });
         intake.stamp_encoded(now, &command, &mut |frame| keep(frame, frames, frame_stream));
     }
 
     /// Sequences an operator's command of rules 6 or later.
-    pub(crate) fn submit_extra<B: wire::ExtraCommandBody>(&mut self, now: Nanos, body: &B) {
-        self.stamp_operator_command(now, cluster::AdminCommand::of_extra(body));
+    pub(crate) fn submit_extra<B: wire::CommandBody>(&mut self, now: Nanos, body: &B) {
+        self.stamp_operator_command(now, cluster::AdminCommand::of(body));
     }
 
     /// The same where the exchange tells an operator from the calendar.

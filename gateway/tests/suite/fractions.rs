@@ -1,8 +1,9 @@
 //! Quantities with decimals, under rules 3.
 
 use crate::harness::Harness;
-use wire::command::{DefineInstrument, InstrumentTerms};
-use wire::{InstrumentId, Price, Qty, Symbol};
+use exchange_messages::command::DefineInstrument;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{InstrumentId, Price, Qty, Symbol};
 
 /// BTC has prices in cents, and quantities with four decimals in steps of 0.0100.
 fn with_bitcoin() -> Harness {

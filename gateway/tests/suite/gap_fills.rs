@@ -187,9 +187,9 @@ fn cancels_that_arrive_together_share_the_record_of_the_rejections_between_them(
     let messages = harness.take_messages(0);
     assert_eq!(messages.iter().filter(|message| message.has("150=4")).count(), 20);
     assert!(messages.iter().filter(|message| message.has("150=8")).count() > 20);
-    let records = harness
-        .events()
-        .filter(|event| event.attachments().get(wire::AttachmentKind::RefusedRequests).is_some());
+    let records = harness.events().filter(|event| {
+        event.attachments().get(exchange_messages::AttachmentKind::RefusedRequests).is_some()
+    });
     assert!(records.count() <= 3);
 }
 

@@ -14,12 +14,12 @@ use ::exchange::Limits;
 use cluster::GatewayInstance;
 use exchange_config::SessionLimits;
 use exchange_frontend::{ClientConfig, ClientSessions, PendingLogonLimits, SessionsConfig, ThrottleSettings};
+use exchange_messages::terms::CancelOnDisconnect;
 use fix::{Config, MemoryOutbox, Session, Version};
 use gateway::{BackpressureLimits, ClientEvent, ClientOutput, ConnectionId, GatewayNode, GatewaySettings};
 use node::configuration::Divergence;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
-use wire::command::CancelOnDisconnect;
 use wire::*;
 
 pub(crate) const START: Nanos = Nanos(1_800_000_000_000_000_000);
@@ -271,7 +271,7 @@ impl Harness {
 
     /// Activates later rules.
     pub(crate) fn activate(&mut self, rules: Rules) {
-        self.core.submit(self.now, &command::RulesVersion { rules, reserved: [0; 4] });
+        self.core.submit(self.now, &wire::command::RulesVersion { rules, reserved: [0; 4] });
         self.settle();
     }
 

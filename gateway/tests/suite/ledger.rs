@@ -1,11 +1,12 @@
 //! Accounts, transfers and holds over FIX.
 
 use crate::harness::{Harness, HarnessConfig};
-use wire::batch::{Action, Describe, MAX_OPERATIONS, Operation, Transfer};
-use wire::command::{AccountStatus, MoveAccount, Overdraft, SetAccountStatus};
-use wire::command::{AmountRule, TransferMode};
-use wire::extension::LedgerIdCheck;
-use wire::{AccountId, AccountName, Attachments, ClOrdId, CurrencyId, Money, Seq};
+use exchange_messages::batch::{Action, Describe, MAX_OPERATIONS, Operation, Transfer};
+use exchange_messages::command::{MoveAccount, SetAccountStatus};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::terms::{AccountStatus, AmountRule, Overdraft, TransferMode};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money};
+use wire::{Attachments, Seq};
 
 /// Clients 0 and 1 belong to the participant with account 11, client 2 to the one with account 21.
 fn logged_on() -> Harness {
@@ -211,7 +212,7 @@ fn a_moved_account_refuses_to_pay_and_names_its_cluster() {
     let (account, status, overdraft) = (AccountId(1_048_577), AccountStatus::Open, Overdraft::Allowed);
     let act = Default::default();
     harness.core.submit(harness.now, &SetAccountStatus { account, status, overdraft, reserved: [0; 2], act });
-    let via = wire::AccountName::of_cluster("paris").unwrap();
+    let via = exchange_messages::AccountName::of_cluster("paris").unwrap();
     harness.core.submit(harness.now, &MoveAccount { account: AccountId(1_048_576), via, act });
     let refused =
         "35=UX|5015=8|5022=1|5024=52|58=the account is in the cluster paris now: send the request there";

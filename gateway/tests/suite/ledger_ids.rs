@@ -5,10 +5,11 @@ use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use crate::message::FixMessage;
 use ::exchange::Limits;
+use exchange_messages::InstrumentId;
+use exchange_messages::command::{EndDay, SetPhase};
+use exchange_messages::terms::Phase;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use std::fmt;
-use wire::InstrumentId;
-use wire::command::{EndDay, Phase, SetPhase};
 
 /// So small that files are written and merged.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 32, waiting_tables: 8, filter_bytes: 1 << 12 };

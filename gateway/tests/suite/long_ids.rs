@@ -1,7 +1,7 @@
 //! Ids of more than 20 characters, under rules 3.
 
 use crate::harness::{Harness, HarnessConfig};
-use wire::ClOrdId;
+use exchange_messages::ClOrdId;
 
 const ORDER: &str = "3f0e6f0a-2d57-4f7b-9c54-0a1b2c3d4e5f";
 const CHANGED: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -5,9 +5,10 @@ use crate::harness::{Harness, HarnessConfig};
 use crate::message::FixMessage;
 use crate::poss_dup::end_day;
 use crate::session_days::with_daily_reset;
+use exchange_messages::EventKind;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use wire::{EventKind, SessionId};
+use wire::SessionId;
 
 /// The fills of one sale.
 const FILLS: usize = 250;

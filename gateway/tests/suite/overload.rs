@@ -4,9 +4,10 @@ use crate::exchange::BACKPRESSURE;
 use crate::harness::{Harness, HarnessConfig};
 use cluster::status::Overload;
 use cluster::{Dispute, DisputedDigest, Disputes};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::EventData;
 use gateway::BackpressureLimits;
 use node::configuration::Divergence;
-use wire::event::EventData;
 use wire::{Digest, NodeId, Position};
 
 fn with_in_flight_limit(limit: u64) -> Harness {

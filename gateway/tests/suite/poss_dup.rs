@@ -2,9 +2,10 @@
 
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::InstrumentId;
+use exchange_messages::command::{EndDay, SetPhase};
+use exchange_messages::terms::Phase;
 use fix::Version;
-use wire::InstrumentId;
-use wire::command::{EndDay, Phase, SetPhase};
 
 fn two_gateways() -> Harness {
     Harness::with(HarnessConfig { gateways: 2, ..HarnessConfig::default() })

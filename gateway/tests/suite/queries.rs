@@ -2,9 +2,10 @@
 
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::command::{DefineInstrument, SetPhase};
+use exchange_messages::terms::{InstrumentTerms, Phase, Purpose};
+use exchange_messages::{InstrumentId, Price, Qty, Symbol};
 use fix::Version;
-use wire::command::{DefineInstrument, InstrumentTerms, Phase, Purpose, SetPhase};
-use wire::{InstrumentId, Price, Qty, Symbol};
 
 #[test]
 fn the_status_of_an_open_order_has_all_its_fields_and_the_requests_id() {

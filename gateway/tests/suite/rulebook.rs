@@ -4,7 +4,9 @@ mod order_states;
 
 use crate::exchange::act;
 use crate::harness::Harness;
-use wire::command::*;
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::*;
 use wire::*;
 
 /// The instrument of these tests.

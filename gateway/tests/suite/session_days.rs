@@ -6,9 +6,10 @@ use crate::logons::logon;
 use crate::message::FixMessage;
 use crate::poss_dup::end_day;
 use calendar::{ResetPolicy, SessionSchedule};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::command::{LogoutReason, ResetSession};
 use gateway::ConnectionId;
 use wire::SessionId;
-use wire::command::{LogoutReason, ResetSession};
 
 /// Two gateways, and clients whose numbers begin at 1 with the trading day.
 pub(crate) fn with_daily_reset() -> Harness {
@@ -211,7 +212,7 @@ fn a_client_that_logs_out_gets_only_unread_reports_again_after_the_daily_reset()
 
 fn logout_reasons(harness: &Harness) -> Vec<LogoutReason> {
     let reason = |event: wire::Event<'_>| match event.data().unwrap() {
-        wire::EventData::SessionClosed(closed) => Some(closed.reason),
+        exchange_messages::EventData::SessionClosed(closed) => Some(closed.reason),
         _ => None,
     };
     harness.events().filter_map(reason).collect()

@@ -1,9 +1,10 @@
 //! Sessions begin, end, resume, and move to other gateways.
 
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::command::LogoutReason;
+use exchange_messages::event::EventData;
 use gateway::CommandId;
-use wire::command::LogoutReason;
-use wire::event::EventData;
 use wire::{Frame, Incarnation, NodeId, SessionId};
 
 fn two_gateways() -> Harness {

@@ -4,11 +4,14 @@ use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use ::exchange::Limits;
 use exchange_frontend::UsedIdIndex;
+use exchange_messages::command::{EndDay, SetPhase};
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::Phase;
+use exchange_messages::*;
+use exchange_messages::{ExchangeEvent, ExchangeFrame};
 use identifiers::{IdLookup, IdOwner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
-use wire::command::{EndDay, Phase, SetPhase};
-use wire::extension::{ChangeIdCheck, IdCheck};
 use wire::*;
 
 /// An index whose answers the test gives.
@@ -33,7 +36,7 @@ impl TestIndex {
     fn follow(&self, harness: &Harness) {
         let mut answers = self.answers();
         for event in harness.events() {
-            let (name, order) = match event.data().unwrap() {
+            let (name, order) = match event.stored().unwrap() {
                 EventData::Accepted(body) => (body.order.cl_ord_id, body.order.order),
                 EventData::Replaced(body) => (body.order.cl_ord_id, body.order.order),
                 EventData::Cancelled(body) if !{ body.request }.is_empty() => {

@@ -49,18 +49,18 @@ pub use sbe::stops::{ConditionalOrder, ConditionalReplace, OrderCondition};
 pub use sbe::{Bytes, Text};
 
 // The types of the messages' fields.
-pub use wire::auction::{CallReason, Corridor};
-pub use wire::batch::RefusalDetail;
-pub use wire::contracts::ContractState;
-pub use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-pub use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
-pub use wire::terms::{
+pub use exchange_messages::auction::{CallReason, Corridor};
+pub use exchange_messages::batch::RefusalDetail;
+pub use exchange_messages::contracts::ContractState;
+pub use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+pub use exchange_messages::quotes::{PullReason, QuoteAction, QuoteStatus};
+pub use exchange_messages::terms::{
     CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce, Trading,
 };
-pub use wire::{
-    AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
-    SessionId, TradeId,
+pub use exchange_messages::{
+    AccountId, CurrencyId, InstrumentId, Money, Notional, OrderId, Price, Qty, TradeId,
 };
+pub use wire::{Nanos, Outbound, Seq, SessionId};
 
 // Other projects' types in `Gateways::with_tls` and `Config`.
 pub use tokio_rustls::TlsConnector;
@@ -70,9 +70,9 @@ pub use zeroize::Zeroizing;
 pub mod attributes {
     //! The optional attributes of an order, for [`AttributeValue::new`](crate::AttributeValue::new).
 
-    pub use wire::Rules;
-    pub use wire::attributes::{
+    pub use exchange_messages::attributes::{
         ALL, Attribute, OnReplace, REDUCE_ONLY, STOP_LOSS_LIMIT, STOP_LOSS_PRICE, STOP_LOSS_TRIGGERED,
         TRAILING_BASIS_POINTS, TRAILING_TICKS, ValueType,
     };
+    pub use wire::Rules;
 }

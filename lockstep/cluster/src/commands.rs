@@ -16,8 +16,7 @@ use std::io::Write as _;
 use std::marker::PhantomData;
 use std::process::ExitCode;
 use wire::Rules;
-use wire::command::RulesVersion;
-use wire::extra::ResetTime;
+use wire::command::{ResetTime, RulesVersion};
 
 /// A replicated service. Start with `up` in an empty folder.
 #[derive(clap::Parser)]
@@ -153,7 +152,7 @@ fn run(application: &'static dyn Application, replay: fn(&ReplayArgs) -> anyhow:
         ),
         Command::Activate(args) => args.give(dialect, &operator::activation()),
         Command::ResetTime(args) => {
-            args.give(dialect, &AdminCommand::of_extra(&ResetTime { act: args.identity.act() }))
+            args.give(dialect, &AdminCommand::of(&ResetTime { act: args.identity.act() }))
         }
         Command::Snapshot(args) => loggers::snapshot(dialect, args),
         Command::Backup(args) => args.run(dialect, &mut stdout()),

@@ -7,7 +7,7 @@ use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
 use cluster_console::operator::{ClusterArgs, Identity, InstructionClient};
 use node::{Configuration, Dialect};
 use std::io::Write;
-use wire::{Command, Nanos, Rules};
+use wire::{ClusterCommand, Nanos, Rules};
 
 /// How long to collect status reports before checking which versions the nodes support. Every running node
 /// reports within this time.
@@ -47,7 +47,8 @@ pub(crate) fn activation() -> AdminCommand {
 }
 
 pub(crate) fn describe(command: &AdminCommand, _: &Configuration) -> anyhow::Result<String> {
-    let (opening, command) = (cluster::text::opening(command.parts().1), command.any_command()?);
+    let (command, attached) = command.cluster_command()?;
+    let opening = cluster::text::opening(attached);
     Ok(format!("{}{opening}", FormatWith(|f| cluster_command(f, &command))))
 }
 
@@ -57,7 +58,7 @@ pub(crate) fn send(
     signed: &SignedInstruction,
 ) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
-    if let Ok(Command::RulesVersion(body)) = command.command() {
+    if let Ok((ClusterCommand::RulesVersion(body), _)) = command.cluster_command() {
         match revision_of(body) {
             0 => check_version(client, body.rules, &mut out)?,
             revision => check_revision(client, revision)?,

@@ -2,10 +2,11 @@
 
 use super::{document, state_at_loggers};
 use anyhow::Context;
+use exchange_messages::AccountName;
 use serde_json::json;
 use std::io::Write;
 use std::path::PathBuf;
-use wire::{AccountName, Nanos};
+use wire::Nanos;
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]

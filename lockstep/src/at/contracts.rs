@@ -5,11 +5,12 @@ use super::state_at_loggers;
 use super::trial_balance::write_table;
 use anyhow::Context;
 use exchange::Exchange;
+use exchange_messages::contracts::{ContractPosition, ContractState};
+use exchange_messages::{InstrumentId, Price};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::PathBuf;
-use wire::contracts::{ContractPosition, ContractState};
-use wire::{InstrumentId, Nanos, Price};
+use wire::Nanos;
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]

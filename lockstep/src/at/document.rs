@@ -4,12 +4,13 @@ use super::contracts;
 use crate::statement::escape;
 use app::Replica;
 use exchange::{BookView, Exchange, LevelView};
+use exchange_messages::calendar::Date;
+use exchange_messages::terms::{InstrumentTerms, Side};
+use exchange_messages::{AccountId, Price, Qty};
 pub(crate) use fix::amount::format as decimal;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
-use wire::calendar::Date;
-use wire::terms::{InstrumentTerms, Side};
-use wire::{AccountId, Nanos, Price, Qty};
+use wire::Nanos;
 
 /// Builds the JSON document: the log position, each order book to a depth of `levels`, and each account's
 /// balances.

@@ -9,13 +9,14 @@ use exchange_config::ExchangeConfiguration as _;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject, iso};
 use exchange_control::spreadsheet;
 use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
+use exchange_messages::AccountId;
 use node::Configuration;
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::path::PathBuf;
 use tabwriter::{Alignment, TabWriter};
-use wire::{AccountId, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]

@@ -3,12 +3,13 @@
 
 use anyhow::{Context, bail, ensure};
 use exchange_config::{Comparison, Contradiction, Definitions, ExchangeConfiguration as _};
+use exchange_messages::EventData;
+use exchange_messages::terms::InstrumentTerms;
 use launcher::stdout;
 use node::{Clock, Configuration};
 use std::io::Write;
 use std::path::PathBuf;
-use wire::terms::InstrumentTerms;
-use wire::{Attachments, EventData, Outbound};
+use wire::{Attachments, Outbound};
 
 /// Prints the configuration's security gaps, and how it differs from the log.
 ///

@@ -5,14 +5,14 @@ use super::{ImportArgs, note};
 use crate::statement::escape;
 use anyhow::{Context, bail};
 use exchange::limits::MAX_MONEY;
+use exchange_messages::ClOrdId;
+use exchange_messages::batch::{MAX_METADATA_LEN, MAX_REFERENCE_LEN};
 use jiff::{SignedDuration, Timestamp};
 use statements::statement::table::{Column, Conventions, Names, Row, Table};
 use statements::statement::text::Text;
 use statements::statement::{Spelling, StatementError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use wire::ClOrdId;
-use wire::batch::{MAX_METADATA_LEN, MAX_REFERENCE_LEN};
 
 /// The decimals of each of the ledger's currencies, by code.
 pub(super) type Currencies = BTreeMap<String, u8>;

@@ -4,10 +4,10 @@
 use super::files::{AccountRow, Currencies, Files, Problems, TransferRow};
 use super::messages::{Check, KnownAccount, KnownTransfer};
 use anyhow::Context;
+use exchange_messages::customers::owner_in_name;
+use exchange_messages::strings::is_hidden;
 use fix::amount::format;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::customers::owner_in_name;
-use wire::strings::is_hidden;
 
 /// Whether these names can be opened depends on more than an import can find out.
 const RESERVED_PREFIXES: [&str; 3] = ["to-", "payments-", "clearing-"];

@@ -7,9 +7,10 @@ use super::{StatementArgs, decimals};
 use app::Replica;
 use cluster_console::replay::execute;
 use exchange::{Cash, Exchange};
+use exchange_messages::Money;
 use std::io::Write;
 use std::ops::ControlFlow;
-use wire::{Money, Nanos};
+use wire::Nanos;
 
 impl StatementArgs {
     pub(super) fn write_by_value_date(

@@ -15,6 +15,7 @@ use cluster_console::replay::{Span, execute, fresh};
 use exchange::limits::MAX_CURRENCIES;
 use exchange::{Exchange, Limits};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::{AccountId, AccountName, CurrencyId};
 use exchange_state::limits_of;
 use node::Configuration;
 use output::{Balance, StatementWriter};
@@ -22,7 +23,7 @@ use postings::PostingFinder;
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use wire::{AccountId, AccountName, CurrencyId, Nanos, Seq};
+use wire::{Nanos, Seq};
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]

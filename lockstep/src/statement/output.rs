@@ -6,9 +6,9 @@ use super::postings::Posting;
 use crate::at::document::{decimal, moment};
 use app::Replica;
 use exchange::{Cash, Exchange};
+use exchange_messages::strings::is_hidden;
 use serde_json::{Value, json};
 use std::io::{self, Write};
-use wire::strings::is_hidden;
 use wire::{Nanos, Position};
 
 /// A balance after a frame.

@@ -4,13 +4,15 @@ use crate::at::document::decimal;
 use anyhow::Context;
 use app::Replica;
 use exchange::Exchange;
+use exchange_messages::batch::MovementId;
+use exchange_messages::event::{PositionSettled, TradeSide};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{InstrumentTerms, Side, Transfer, TransferMode};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, EventData, ExchangeEvent, ParticipantId};
 use orders::{TransferDetails, TransferTracker, ValueDateTracker};
 use std::collections::BTreeMap;
-use wire::batch::MovementId;
-use wire::contracts::{ContractEvent, PositionSettled};
-use wire::event::TradeSide;
-use wire::terms::{InstrumentTerms, OperatorAction, Side, Transfer, TransferMode};
-use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData, Nanos, ParticipantId, SessionId};
+use wire::operators::OperatorAction;
+use wire::{Event, Nanos, SessionId};
 
 /// A change to the total balance (available plus reserved).
 #[derive(Clone, Debug, Default)]
@@ -71,7 +73,7 @@ impl PostingFinder {
         let exchange = replica.machine();
         let (mut postings, mut trades) = (Vec::new(), Posting { amount: change, ..Posting::default() });
         let mut apply = |event: &Event<'_>| {
-            if let Some(ContractEvent::PositionSettled(body)) = event.contract()
+            if let Some(body) = event.body::<exchange_messages::event::PositionSettled>()
                 && { body.account } == account
             {
                 match exchange.instrument(body.instrument).map(|known| known.terms) {
@@ -86,8 +88,8 @@ impl PostingFinder {
                         .push(format!("settlement of the contract with id {}", { body.instrument })),
                 }
             }
-            let Some(data) = event.base_data()? else { return Ok(()) };
-            if let EventData::SessionAssigned(body) = data {
+            let Some(data) = event.known_data()? else { return Ok(()) };
+            if let EventData::SessionAssigned(body) | EventData::KeyChanged(body, _) = data {
                 self.senders.insert(body.session, body.participant);
             }
             let counts_at =

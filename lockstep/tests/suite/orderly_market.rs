@@ -2,6 +2,11 @@
 //! `lockstep init`, and with none; an observer judges them by the events alone.
 
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::attachment::Amount;
+use exchange_messages::command::*;
+use exchange_messages::event::Liquidity;
+use exchange_messages::terms::*;
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, InstrumentId, Money, OrderId, Price, Qty};
 use node::Configuration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -11,11 +16,9 @@ use std::process::Command;
 use test_exchange::support::{
     self, ACME, CALENDAR, GATEWAY, INCARNATION, LIMITS, Log, OwnedEvent, SentEvent, TestVenue,
 };
-use wire::attachment::Amount;
 use wire::command::*;
-use wire::event::Liquidity;
 use wire::frame::{self};
-use wire::{AccountId, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, OrderId, Price, Qty, SessionId};
+use wire::{Nanos, SessionId};
 
 /// AMZN has the number of the test venue's instrument, four price decimals, and a tick of one cent.
 const CENT: i64 = 100;
@@ -60,7 +63,7 @@ struct Observer {
     reference: i64,
     last_auction: i64,
     phase: Option<Phase>,
-    open: BTreeMap<OrderId, (SessionId, wire::event::OrderView)>,
+    open: BTreeMap<OrderId, (SessionId, exchange_messages::event::OrderView)>,
     counts: BTreeMap<&'static str, u32>,
 }
 

@@ -1,18 +1,20 @@
 //! `lockstep replay` as a process: executes logs, and compares two builds over a log.
 
 use crate::log::Log;
+use exchange_messages::command::{
+    DefineInstrument, DefineParticipant, NewOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+};
+use exchange_messages::terms::{InstrumentTerms, Side, Terms};
+use exchange_messages::{
+    AccountId, ClOrdId, InstrumentId, ParticipantId, ParticipantName, Price, Qty, Symbol,
+};
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use wire::command::{
-    DefineInstrument, DefineParticipant, InstrumentTerms, NewOrder, OperatorAction, Quarantine, ResetSeqNums,
-    SequenceNumberRequest, SessionLogon, Side, Terms, Tick,
-};
-use wire::{
-    AccountId, ClOrdId, InstrumentId, ParticipantId, ParticipantName, Position, Price, Qty, Seq, SessionId,
-    Symbol,
-};
+use wire::command::{Quarantine, Tick};
+use wire::operators::OperatorAction;
+use wire::{Position, Seq, SessionId};
 
 const LOCKSTEP: &str = env!("CARGO_BIN_EXE_lockstep");
 const FRAMES: u64 = 5_000;

@@ -2,18 +2,22 @@
 
 use crate::log::Log;
 use cluster::AdminCommand;
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::batch::{Action, BatchWriter, Leg, Operation, Reverses, ValueDate};
+use exchange_messages::command::LedgerBatch;
+use exchange_messages::command::*;
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money,
+    ParticipantId, ParticipantName, Price, Qty, Symbol, batch,
+};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use wire::auction::{Corridor, PriceControls};
-use wire::batch::{self, Action, BatchWriter, Leg, Operation, Reverses, ValueDate};
 use wire::command::*;
-use wire::extra::LedgerBatch;
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId,
-    InstrumentId, Money, Nanos, OperatorName, ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules,
-    SessionId, Symbol,
-};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Nanos, OperatorName, ReasonText, Rules, SessionId};
 
 const USD: CurrencyId = CurrencyId(1);
 const AMZN: InstrumentId = InstrumentId(1);
@@ -118,7 +122,7 @@ fn open_bank(directory: &Path) -> (Log, PathBuf) {
     };
     bank.push(&order(second, "s", Side::Sell));
     bank.push(&order(first, "b", Side::Buy));
-    bank.push(&BustTrade { trade: wire::TradeId(1), act });
+    bank.push(&BustTrade { trade: exchange_messages::TradeId(1), act });
     (bank, log)
 }
 
@@ -211,7 +215,7 @@ fn push_batch(log: &mut Log, operations: &[(Action<'_>, &AttachmentBuffer)]) {
     operations.iter().for_each(|(action, details)| writer.push(&Operation::new(*action, details.get())));
     writer.attach_to(&mut attached);
     let body = LedgerBatch { session: SessionId(1), client_seq: 9, token: 1 };
-    log.push_command(&AdminCommand::of_extra(&body).with(attached.get()));
+    log.push_command(&AdminCommand::of(&body).with(attached.get()));
 }
 
 #[test]
@@ -318,7 +322,7 @@ fn the_trade_of_an_auction_comes_before_the_transfer_that_spends_its_proceeds_in
     let set = SetBands { instrument: AMZN, reserved: [0; 4], bands, act: OperatorAction::default() };
     let controls =
         PriceControls { dynamic_corridor: Corridor(100), interruption_ms: 1, ..PriceControls::default() };
-    bank.push_command(&AdminCommand::of(&set).with_value(&controls));
+    bank.push_command(&AdminCommand::of_with(&set, &controls));
     for (number, side) in [(2, Side::Sell), (1, Side::Buy)] {
         let (session, account) = (SessionId(number), AccountId(number));
         let terms = Terms::limit(AMZN, side, Price(6_000), Qty(3));

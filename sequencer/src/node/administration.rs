@@ -5,7 +5,7 @@ use super::{SequencerNode, SequencerState};
 use app::OwnCommand;
 use bus::Transport;
 use cluster::OperatorCommand;
-use wire::{Command, Nanos};
+use wire::{ClusterCommand, Nanos};
 
 impl<T: Transport> SequencerNode<T> {
     /// Sequences the application's scheduled commands (such as phase changes) that are due, each timestamped
@@ -66,12 +66,12 @@ impl<T: Transport> SequencerNode<T> {
         if since > leader.rules {
             tracing::error!(
                 number = order.number,
-                kind = order.command.any_command().ok().map(|command| command.name()),
+                kind = order.command.name(self.settings.schema),
                 "an operator has sent a command that needs rules version {since}: it is skipped. Activate them first: lockstep rules {since}"
             );
             return false;
         }
-        if let Ok(Command::RulesVersion(body)) = order.command.command()
+        if let Ok((ClusterCommand::RulesVersion(body), _)) = order.command.cluster_command()
             && { body.rules } > leader.rules
         {
             leader.rules = body.rules;

@@ -4,9 +4,10 @@
 use bus::mold::{self, Packet};
 use bus::{GapConfig, Session, StreamKind};
 use cluster::{GatewayInstance, StreamState, StreamUpdate};
+use exchange_messages::command::{LogoutReason, SessionLogout};
 use proptest::prelude::*;
 use sequencer::{CommandSequencer, Stamper};
-use wire::command::{GatewayOpen, LogoutReason, SessionLogout, Tick};
+use wire::command::{GatewayOpen, Tick};
 use wire::frame::{self, Origin};
 use wire::*;
 
@@ -353,7 +354,8 @@ fn a_closed_cluster_stops_the_time_and_fences_earlier_incarnations_until_its_own
     assert_eq!((bench.core.last_time(), bench.core.time_limit()), (Nanos(100), Nanos(u64::MAX)));
 
     let mut open = |number, epoch| {
-        let command = cluster::Closure { epoch, ..closure }.opening(operators::OperatorAction::default());
+        let command =
+            cluster::Closure { epoch, ..closure }.opening(wire::operators::OperatorAction::default());
         bench.core.stamp_operator_command(
             Nanos(800),
             &cluster::OperatorCommand { number, command },

@@ -3,9 +3,10 @@
 use bus::mold::{self, Packet};
 use bus::{GapConfig, Publisher, PublisherConfig, Session, StreamKind};
 use cluster::{GatewayInstance, StreamState};
+use exchange_messages::command::{LogoutReason, SessionLogout};
 use sequencer::{CommandSequencer, Stamper};
 use testing::allocations::{self, CountingAllocator};
-use wire::command::{GatewayOpen, LogoutReason, SessionLogout};
+use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
 use wire::*;
 

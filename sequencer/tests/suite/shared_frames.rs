@@ -2,12 +2,14 @@
 
 use crate::command_order::{Bench, command, instance, nth};
 use cluster::GatewayInstance;
+use exchange_messages::command::CancelOrder;
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, InstrumentId};
 use sequencer::ViolationKind;
 use std::ops::RangeInclusive;
-use wire::command::{CancelOrder, Side};
 use wire::frame::FRAME_HEADER_LEN;
 use wire::shared_frame::{FrameBuilder, PLACEHOLDER};
-use wire::{ClOrdId, Frame, FrameError, InstrumentId, Nanos, SessionId, prelude};
+use wire::{Frame, FrameError, Nanos, SessionId, prelude};
 
 /// What a gateway sends for these commands: their placeholders, and then their frame.
 fn shared(instance: GatewayInstance, numbers: RangeInclusive<u64>) -> Vec<Vec<u8>> {
@@ -57,7 +59,7 @@ fn one_invalid_command_keeps_its_whole_frame_out_of_the_log() {
     let frame = messages.last_mut().unwrap();
     // The last command claims to be a new order, which has another length.
     let last_kind = frame.len() - (frame.len() - FRAME_HEADER_LEN) / 3 + 1;
-    frame[last_kind] = wire::CommandKind::NewOrder as u8;
+    frame[last_kind] = exchange_messages::CommandKind::NewOrder as u8;
     prelude::seal(frame);
     let violation = bench.send(1, one, 2, &messages).unwrap_err();
     assert!(matches!(violation.kind, ViolationKind::Unreadable(FrameError::Body { .. })), "{violation}");

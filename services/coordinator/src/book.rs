@@ -3,10 +3,10 @@
 //! Every post, credit and return identifies its original request, even if a repair booked it under another
 //! id. The clusters agree if, for each request, the amount posted equals the amount credited or returned.
 
+use exchange_messages::ClOrdId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use transit::{Amount, Entry, EntryKind, Listed, Remittance, credit_id};
-use wire::ClOrdId;
 
 /// Identifies a cross-cluster transfer request by the id of its credit in the receiving cluster and by a hash
 /// of the request. The id alone is not enough, because a cluster that has lost a request may accept a

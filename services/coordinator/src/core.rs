@@ -26,13 +26,14 @@
 
 use crate::fence::{PairState, Stop, View};
 use backon::{BackoffBuilder, ExponentialBuilder};
+use exchange_messages::ClOrdId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use transit::{
     Entries, Instruction, Link, Listed, Listing, Outcome, PartnerListing, PartnerPoll, Poll, Position, Share,
     Step, StepResult, Token, derived_id,
 };
-use wire::{ClOrdId, Nanos};
+use wire::Nanos;
 
 /// The maximum number of transfer steps (credits, cancels, posts and voids) in flight to one cluster. This
 /// fits within the limit of a bulk request, and within half of an API key's default rate limit.

@@ -13,10 +13,10 @@
 use crate::book::{Book, Comparison, Difference, Fix, Key, describe};
 use crate::comparison::{Clusters, Error, Named, Pair, in_one_history};
 use crate::core::Action;
+use exchange_messages::{AccountName, ClOrdId, ParticipantId};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use transit::{Amount, Instruction, Link, Listed, Outcome, Position, Remittance, Step, Token, derived_id};
-use wire::{AccountName, ClOrdId, ParticipantId};
 
 /// The number of requests fixed concurrently.
 const AT_ONCE: usize = 32;
@@ -333,7 +333,7 @@ impl<C: Clusters> Repair<'_, C> {
         step: Step,
     ) -> Result<Outcome, Error> {
         let outcome = self.step(side, step.clone()).await?;
-        if outcome != Outcome::refused(wire::event::RejectReason::UnknownAccount) {
+        if outcome != Outcome::refused(exchange_messages::event::RejectReason::UnknownAccount) {
             return Ok(outcome);
         }
         for &(ParticipantId(participant), account) in accounts {

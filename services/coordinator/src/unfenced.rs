@@ -3,9 +3,9 @@
 //! idempotent, but are not fenced against lost history.
 
 use crate::http::{HttpRequest, Response};
+use exchange_messages::{AccountName, ClOrdId};
 use serde_json::{Value, json};
 use transit::{Amount, Entry, EntryKind, Instruction, Outcome, Step};
-use wire::{AccountName, ClOrdId};
 
 /// Builds the HTTP request for a credit, cancel, post or void. Returns `None` for any other step, since those
 /// exist only with fencing.

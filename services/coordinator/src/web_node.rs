@@ -163,8 +163,8 @@ fn unfenced_answer(instruction: &Instruction, response: &Response) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_messages::ClOrdId;
     use transit::{Amount, Listed, PartnerListing, Remittance};
-    use wire::ClOrdId;
 
     #[test]
     fn an_unreadable_transfer_hides_no_other() {

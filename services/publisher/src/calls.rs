@@ -3,12 +3,13 @@
 //! All feeds read this state, so the indicative price is computed only once. Calls are tracked only since
 //! rules version 6, so that replaying older events still yields the same message numbers.
 
+use exchange_messages::auction::{Call, CallReason};
+use exchange_messages::event::PhaseChanged;
+use exchange_messages::terms::Phase;
+use exchange_messages::{EventData, ExchangeEvent, ExchangeRules, InstrumentId, Price, Qty};
 use orders::Books;
 use std::collections::BTreeMap;
-use wire::auction::{Call, CallReason};
-use wire::event::PhaseChanged;
-use wire::terms::Phase;
-use wire::{Event, EventData, InstrumentId, Nanos, Price, Qty};
+use wire::{Event, Nanos};
 
 /// Why an auction call is in progress. The discriminants are the depth feed's wire values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,9 +118,11 @@ impl Calls {
             }
             EventData::InstrumentDefined(body) => body.terms.instrument,
             _ if self.running.is_empty() => return,
-            EventData::BandsChanged(body) => body.instrument,
+            EventData::BandsChanged(body)
+            | EventData::MarketChanged(body)
+            | EventData::UnfundedBuysChanged(body, _) => body.instrument,
             EventData::Accepted(body) => body.order.terms.instrument,
-            EventData::Replaced(body) => body.order.terms.instrument,
+            EventData::Replaced(body) | EventData::TriggerFollows(body) => body.order.terms.instrument,
             EventData::Cancelled(body) => body.order.terms.instrument,
             EventData::Restated(body) => body.order.terms.instrument,
             EventData::Triggered(body) => body.order.terms.instrument,

@@ -6,9 +6,9 @@ use crate::depth::{DepthFeed, LevelsMessage};
 use crate::feed::{DisplayedOrder, Feed, ReferenceKind};
 use crate::itch::{ITCH_STOCK_LEN, Stock};
 use crate::listing::{Listing, ReportedLimitations};
+use exchange_messages::{InstrumentId, OrderId, Price, Symbol};
 use node::configuration::FeedFormat;
 use persist::{Malformed, Persist, Reader, persist, persist_bytes, persist_enum};
-use wire::{InstrumentId, OrderId, Price, Symbol};
 
 /// The version of the publisher's checkpoint format. Increment it whenever the serialised state changes here
 /// or in `channel`, `archive`, `market` or `orders`.

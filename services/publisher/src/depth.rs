@@ -7,12 +7,13 @@
 use crate::Feed;
 use crate::blocks::Blocks;
 use crate::calls::{PublicCall, moves_market_orders};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, Price};
 use hashbrown::HashMap;
 use market::{Change, Market, Trade, TradeStatus};
 use orders::{Instrument, Touched};
 use rustc_hash::FxBuildHasher;
-use wire::terms::Side;
-use wire::{Event, InstrumentId, Nanos, Price};
+use wire::{Event, Nanos};
 use zerocopy::big_endian::{I64, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 

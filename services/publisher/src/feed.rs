@@ -11,17 +11,18 @@ use crate::calls::Calls;
 use crate::itch::{AddOrder, BrokenTrade, CrossTrade, Encode, Head, Number, SystemEvent, Trade};
 use crate::listing::{ItchLimitation, Listing};
 pub(crate) use display::{DisplayedOrder, ReferenceKind};
+use exchange_messages::event::{
+    Accepted, Cancelled, Liquidity, PhaseChanged, Replaced, Restated, TradeSide, Triggered,
+};
+use exchange_messages::terms::{OrderType, Phase, Side, Terms};
+use exchange_messages::{EventData, ExchangeEvent, InstrumentId, OrderId, Price, Qty, TradeId};
 use hashbrown::{HashMap, HashSet};
 use market::{Change, ClosedCandle, Market};
 use node::configuration::FeedFormat;
 use orders::{Books, Inconsistent, OrderQueue, Touched, keeps_priority};
 use rustc_hash::FxBuildHasher;
 use wire::command::AdoptedHistory;
-use wire::contracts::ContractEvent;
-use wire::event::{Accepted, Cancelled, Liquidity, PhaseChanged, Replaced, Restated, TradeSide, Triggered};
-use wire::market::MarketTerms;
-use wire::terms::{OrderType, Phase, Side, Terms};
-use wire::{Event, EventData, InstrumentId, Nanos, OrderId, Price, Qty, TradeId};
+use wire::{Event, Nanos};
 
 mod contracts;
 mod display;
@@ -108,31 +109,29 @@ impl Feed {
     ) -> Result<Change, Inconsistent> {
         let header = event.header();
         let data = event.data();
-        let old_terms = match &data {
-            Ok(EventData::Replaced(body)) => {
-                self.books().order(body.order.order).map(|(_, order)| order.view.terms)
-            }
-            _ => None,
-        };
+        // This also covers a triggered stop-loss, which changes the order's price.
+        let old_terms = event
+            .body()
+            .and_then(|body: &Replaced| self.books().order(body.order.order))
+            .map(|(_, order)| order.view.terms);
         let change = self.market.apply(event, closed)?;
         self.calls.apply(event, self.market.books());
         if header.copied().is_some() {
             return Ok(change);
         }
         // The books have checked that an event which `data` cannot decode is known otherwise, or safe to skip.
-        let Ok(data) = data else {
-            if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
-                self.advance_to(header.timestamp);
-                self.contract_changed(changed);
-            }
+        // Single positions are not public, and must not even advance the feed's time.
+        let Some(data) = data.ok().filter(|data| !matches!(data, EventData::PositionSettled(_))) else {
             return Ok(change);
         };
         self.advance_to(header.timestamp);
+        if let EventData::ContractChanged(changed) = data {
+            self.contract_changed(changed);
+            return Ok(change);
+        }
         self.translate(&data, &change, old_terms);
-        if let Some((instrument, _)) = MarketTerms::of_event(&data, event.attachments())
-            && matches!(data, EventData::BandsChanged(_))
-        {
-            self.repeat_directory(instrument);
+        if let EventData::MarketChanged(body) = data {
+            self.repeat_directory(body.instrument);
         }
         self.display_settled();
         self.print_imbalances();
@@ -201,7 +200,10 @@ impl Feed {
 
     fn translate(&mut self, data: &EventData<'_>, change: &Change, old_terms: Option<Terms>) {
         let in_book = matches!(change.touched, Touched::Levels { is: Some(_), .. });
-        let Some(data) = data.normalized() else { return };
+        let data = *data;
+        if let EventData::TriggerFollows(_) = data {
+            return;
+        }
         match data {
             // A limit order triggers through its stop-loss, which moves it to another price.
             EventData::Replaced(Replaced { order, .. }) | EventData::Triggered(Triggered { order })

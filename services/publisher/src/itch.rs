@@ -7,7 +7,7 @@ use wire::Nanos;
 
 /// An instrument's symbol, padded with blanks. ITCH has the first [`ITCH_STOCK_LEN`] characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stock(pub [u8; wire::Symbol::MAX]);
+pub struct Stock(pub [u8; exchange_messages::Symbol::MAX]);
 
 /// The length of a symbol in ITCH.
 pub const ITCH_STOCK_LEN: usize = 8;

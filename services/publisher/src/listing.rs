@@ -3,11 +3,11 @@
 
 use crate::calls::{CallCause, PublicCall};
 use crate::itch::{Head, ITCH_STOCK_LEN, Imbalance, Number, Stock, StockDirectory, TradingAction};
+use exchange_messages::terms::{InstrumentTerms, Phase, Purpose};
+use exchange_messages::{Price, Qty};
 use node::configuration::FeedFormat;
 use std::cmp::Ordering;
 use std::fmt;
-use wire::terms::{InstrumentTerms, Phase, Purpose};
-use wire::{Price, Qty};
 
 /// The decimals of a price in ITCH.
 const DECIMALS: u8 = 4;
@@ -26,7 +26,7 @@ pub struct Listing {
     pub decimals: u8,
     /// Factor and divisor that turn a price of the exchange into one of the feed.
     pub(crate) scale: (i64, i64),
-    pub(crate) symbol: wire::Symbol,
+    pub(crate) symbol: exchange_messages::Symbol,
     /// The limitations that were already reported.
     pub(crate) reported: ReportedLimitations,
 }
@@ -42,17 +42,17 @@ pub(crate) struct ReportedLimitations {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ItchLimitation {
     /// The instrument is omitted from the feed because all locate codes are in use.
-    Unlisted(wire::Symbol),
+    Unlisted(exchange_messages::Symbol),
     /// The symbol is longer than eight characters.
-    Symbol(wire::Symbol, Stock),
+    Symbol(exchange_messages::Symbol, Stock),
     /// The prices have more than four decimals.
-    Decimals(wire::Symbol, u8),
+    Decimals(exchange_messages::Symbol, u8),
     /// A price exceeds the field.
-    Price(wire::Symbol, Price),
+    Price(exchange_messages::Symbol, Price),
     /// The displayed quantity of an order exceeds the field.
-    Quantity(wire::Symbol, Qty),
+    Quantity(exchange_messages::Symbol, Qty),
     /// The lot exceeds the field.
-    Lot(wire::Symbol, Qty),
+    Lot(exchange_messages::Symbol, Qty),
 }
 
 impl fmt::Display for ItchLimitation {
@@ -240,7 +240,7 @@ impl Listing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{InstrumentId, Symbol};
+    use exchange_messages::{InstrumentId, Symbol};
 
     fn listing(symbol: &str, decimals: u8, tick: i64) -> (Listing, Vec<ItchLimitation>) {
         let symbol = Symbol::new(symbol.as_bytes()).expect("short and printable");

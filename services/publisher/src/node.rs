@@ -49,7 +49,7 @@ pub struct PublisherNode {
     candles: CandleStore,
     closed_candles: Vec<ClosedCandle>,
     /// The contracts to evict from `candles`, once their last `closed_candles` are stored.
-    removed_contracts: Vec<wire::InstrumentId>,
+    removed_contracts: Vec<exchange_messages::InstrumentId>,
     checksums: Checksums,
     loggers: Vec<Peer>,
     limits: market::Limits,

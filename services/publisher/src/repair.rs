@@ -147,8 +147,8 @@ impl View for Replay<'_> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
+    use exchange_messages::InstrumentId;
     use market::{Candle, ClosedCandle, Resolution};
-    use wire::InstrumentId;
     use zerocopy::FromZeros;
 
     #[test]

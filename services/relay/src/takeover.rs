@@ -4,12 +4,12 @@
 use crate::protocol::Stream;
 use crate::receiver::SenderState;
 use cluster::Role;
+use exchange_messages::calendar::Date;
 use journal::{Expected, ScannedRecord, scan};
 use node::{Configuration, NodeEntry};
 use std::fmt;
 use std::ops::ControlFlow;
 use std::path::Path;
-use wire::calendar::Date;
 use wire::{Frame, Nanos, Position};
 
 /// The verified extent of the secondary's copy, and what is known to be missing from it.

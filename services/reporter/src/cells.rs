@@ -1,15 +1,15 @@
 //! Converts the exchange's types into table cells.
 
 use crate::table::{Cell, Column, ColumnType};
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use exchange_messages::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, InstrumentId, Money, Notional, OrderId, ParticipantId,
+    ParticipantName, Price, Qty, Symbol, TradeId,
+};
 use std::fmt::{self, Debug};
 use std::ops::Neg;
-use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-use wire::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, Epoch, InstrumentId, Money, Nanos, Notional, OperatorName,
-    OrderId, Outbound, ParticipantId, ParticipantName, Price, Qty, ReasonText, Seq, SessionId, Symbol,
-    TradeId,
-};
+use wire::{Epoch, Nanos, OperatorName, Outbound, ReasonText, Seq, SessionId};
 
 /// The number of decimal places in an amount column. It covers every price, but a currency can have more.
 const DIGITS: u8 = 12;

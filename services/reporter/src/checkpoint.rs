@@ -11,8 +11,8 @@ use crate::records::{
     AttributedOrder, EndReason, HouseAccount, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer,
 };
 use crate::reporter::Reporter;
+use exchange_messages::OrderId;
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_map};
-use wire::OrderId;
 
 /// The version of the reporter's checkpoint format. Increment it whenever a change here, in `records` or in
 /// `orders` makes older checkpoints unreadable.

@@ -5,15 +5,16 @@ use crate::cells::{Amount, Metadata};
 use crate::record_builder::{RecordBuilder, log, operator};
 use crate::records::{LogReference, Movement, Record, Trade, Transfer};
 use crate::table::{Column, ColumnSchema, Row, rows};
+use exchange_messages::contracts::{ContractState, PositionChange};
+use exchange_messages::event::{ContractChanged, PositionSettled};
+use exchange_messages::terms::Side;
+use exchange_messages::{
+    AttachmentKind, CurrencyCode, EventData, ExchangeEvent, InstrumentId, Money, Symbol, contracts,
+};
 use persist::Bytes;
 use std::collections::BTreeMap;
 use std::slice::IterMut;
-use wire::contracts::{self, ContractChanged, ContractEvent, ContractState, PositionChange, PositionSettled};
-use wire::terms::Side;
-use wire::{
-    AttachmentKind, CurrencyCode, Event, EventData, InstrumentId, Money, Nanos, OperatorName, ReasonText,
-    Symbol,
-};
+use wire::{Event, Nanos, OperatorName, ReasonText};
 
 rows! {
     /// What a fill in a contract did to one side's money, without the fee. Empty for other instruments.
@@ -155,15 +156,15 @@ impl ContractContext {
 impl RecordBuilder {
     /// Passes the records of a contract's own event to `out`, and ignores other events.
     pub(crate) fn apply_contract(&mut self, event: &Event<'_>, out: &mut dyn FnMut(Record<'_>)) {
-        match event.contract() {
+        match event.data() {
             _ if event.header().copied().is_some() => {}
-            Some(ContractEvent::ContractChanged(body)) if body.contract.state == ContractState::Removed => {
+            Ok(EventData::ContractChanged(body)) if body.contract.state == ContractState::Removed => {
                 self.contracts.descriptions.remove(&{ body.instrument });
             }
-            Some(ContractEvent::ContractChanged(body)) => {
+            Ok(EventData::ContractChanged(body)) => {
                 self.contract_change(event, body).iter().for_each(|row| out(Record::Contract(row)));
             }
-            Some(ContractEvent::PositionSettled(body)) => {
+            Ok(EventData::PositionSettled(body)) => {
                 self.settlement(event, body).iter().flatten().for_each(|row| out(Record::Transfer(row)));
             }
             _ => {}

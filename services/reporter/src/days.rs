@@ -1,9 +1,9 @@
 //! The trading day of a point in time.
 
+use exchange_messages::calendar::Date;
 use std::fmt;
 use std::sync::Arc;
 use wire::Nanos;
-use wire::calendar::Date;
 
 /// A trading day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

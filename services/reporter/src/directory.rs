@@ -5,6 +5,7 @@ use crate::file::EventRange;
 use crate::parts::File;
 use crate::store::{Storage, StoreError};
 use bytes::Bytes;
+use exchange_messages::calendar::Date;
 use node::Shutdown;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,7 +13,6 @@ use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
-use wire::calendar::Date;
 
 /// The number of threads that write and sync files in parallel.
 const THREADS: usize = 8;

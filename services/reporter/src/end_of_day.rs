@@ -11,13 +11,13 @@ use crate::records::{
 };
 use crate::table::TableData;
 use exchange::{Exchange, Replica};
+use exchange_messages::event::OrderView;
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, Money};
 use follower::EventPosition;
 use persist::Bytes;
 use std::collections::BTreeMap;
-use wire::ClOrdId;
-use wire::event::OrderView;
-use wire::terms::Side;
-use wire::{Money, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 /// The file name of every end-of-day report within its table and day folder.
 pub(crate) const FILE_NAME: &str = "midnight.parquet";

@@ -3,9 +3,11 @@
 
 use crate::record_builder::RecordBuilder;
 use crate::records::Record;
+use exchange_messages::ClOrdId;
+use exchange_messages::strings::AttachedStrings;
 use persist::Bytes;
 use std::collections::BTreeMap;
-use wire::{ClOrdId, Event};
+use wire::Event;
 
 /// The original strings of long ids, by hashed key.
 pub(crate) type Strings = BTreeMap<ClOrdId, Bytes>;

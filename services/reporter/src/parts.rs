@@ -20,13 +20,14 @@ use crate::long_ids::{LongIds, Strings};
 use crate::records::{AttributedOrder, Record, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
+use exchange_messages::Symbol;
+use exchange_messages::calendar::Date;
 use follower::EventPosition;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::ops::Bound;
-use wire::calendar::Date;
-use wire::{Event, Nanos, Outbound, Position, Symbol};
+use wire::{Event, Nanos, Outbound, Position};
 
 /// The number of files encoded and written as one batch. This bounds memory use, and lets the reporter
 /// process events between batches.

@@ -7,21 +7,24 @@ use crate::records::{
     AttributedOrder, EndReason, LogReference, Movement, Order, OrderOutcome, Party, Record, Trade,
     TradeAction, Transfer,
 };
+use exchange_messages::attributes::{Attribute, OrderAttributes};
+use exchange_messages::event::Cancellation;
+use exchange_messages::event::{OrderStatus, OrderView, Rejected, TradeSide};
+use exchange_messages::stops::{StopLoss, TrailedStop};
+use exchange_messages::terms::{Checks, EngineLimit, PostOnly, Side, Transfer as Way, TransferMode};
+use exchange_messages::{
+    AccountId, ClOrdId, CurrencyCode, CurrencyId, EventData, ExchangeEvent, InstrumentId, Money, Notional,
+    OrderId, ParticipantId, ParticipantName, Price, Qty, TradeId,
+};
 use hashbrown::HashMap;
 use orders::{
     Execution, Inconsistent, OrderManager, Outcome, TrackedOrder, TransferDetails, TransferTracker,
 };
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
-use wire::attributes::{Attribute, OrderAttributes};
-use wire::contracts::PositionShrank;
-use wire::event::{EventHeader, OrderStatus, OrderView, Rejected, TradeSide};
-use wire::stops::{StopLoss, TrailedStop};
-use wire::terms::{Checks, EngineLimit, OperatorAction, PostOnly, Side, Transfer as Way, TransferMode};
-use wire::{
-    AccountId, ClOrdId, CurrencyCode, CurrencyId, Event, EventData, InstrumentId, Money, Nanos, Notional,
-    OperatorName, OrderId, ParticipantId, ParticipantName, Price, Qty, ReasonText, SessionId, TradeId,
-};
+use wire::event::EventHeader;
+use wire::operators::OperatorAction;
+use wire::{Event, Nanos, OperatorName, ReasonText, SessionId};
 
 /// How many finished orders and executions to retain. A few suffice, because each is needed only until the
 /// next event.
@@ -310,10 +313,10 @@ impl RecordBuilder {
         };
         let header = event.header();
         let (reason, request) = match event.data() {
-            _ if event.attachments().value::<PositionShrank>().is_some() => {
-                (Some(EndReason::PositionShrank), None)
-            }
-            Ok(EventData::Cancelled(body)) => (Some(EndReason::Cancelled(body.reason)), some(body.request)),
+            Ok(EventData::Cancelled(body)) => match Cancellation::of(body.reason, event.attachments()) {
+                Cancellation::PositionShrank => (Some(EndReason::PositionShrank), None),
+                Cancellation::Stated(reason) => (Some(EndReason::Cancelled(reason)), some(body.request)),
+            },
             _ => (None, None),
         };
         let TrackedOrder { session, view, triggered, fills, filled, notional, former_names, .. } = known;
@@ -427,7 +430,7 @@ impl RecordBuilder {
             Ok(EventData::AccountDefined(body)) => {
                 self.accounts.insert(body.account, body.participant);
             }
-            Ok(EventData::SessionAssigned(body)) => {
+            Ok(EventData::SessionAssigned(body) | EventData::KeyChanged(body, _)) => {
                 self.sessions.insert(body.session, body.participant);
             }
             Ok(EventData::AccountOpened(body)) => {

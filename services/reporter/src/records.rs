@@ -4,15 +4,16 @@
 use crate::cells::{Amount, Metadata};
 use crate::contracts::{ContractChange, Settlement, TradePayments};
 use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
+use exchange_messages::attributes::ValueType;
+use exchange_messages::event::{CancelReason, Liquidity, RejectReason};
+use exchange_messages::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, InstrumentId, OrderId, ParticipantId, ParticipantName,
+    Qty, Symbol, TradeId, attributes,
+};
 use orders::TransferDetails;
 use std::slice::IterMut;
-use wire::attributes::{self, ValueType};
-use wire::event::{CancelReason, Liquidity, RejectReason};
-use wire::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, Epoch, InstrumentId, Nanos, OperatorName, OrderId,
-    Outbound, ParticipantId, ParticipantName, Qty, ReasonText, Seq, SessionId, Symbol, TradeId,
-};
+use wire::{Epoch, Nanos, OperatorName, Outbound, ReasonText, Seq, SessionId};
 
 /// What a row of `trades` reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -439,7 +440,7 @@ impl Row for Transfer {
     }
 }
 
-/// A row of `orders`, followed by a column for each [optional attribute](wire::attributes).
+/// A row of `orders`, followed by a column for each [optional attribute](exchange_messages::attributes).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttributedOrder {
     /// The columns that every order has.
@@ -471,7 +472,7 @@ impl Row for AttributedOrder {
             match attribute.value_type {
                 ValueType::Price => {
                     found
-                        .map(|&(_, units, decimals)| Amount::price(wire::Price(units), decimals))
+                        .map(|&(_, units, decimals)| Amount::price(exchange_messages::Price(units), decimals))
                         .append_to_columns(to);
                 }
                 ValueType::Count(_) => {

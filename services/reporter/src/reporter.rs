@@ -3,6 +3,7 @@
 use crate::days::TradingDays;
 use crate::parts::{OtherHistory, PartWriter, StoreProgress, Task};
 use crate::record_builder::{RecordBuilder, RecordError};
+use exchange_messages::ExchangeEvent;
 use follower::{EventPosition, View};
 use wire::{Event, Nanos};
 

@@ -11,6 +11,7 @@ use crate::retry::Retry;
 use crate::store::{PROBLEM, Store, StoreError};
 use anyhow::Context;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::calendar::Date;
 use exchange_state::{PointInTimeReplay, limits_of};
 use follower::{
     Checkpoints, EventPosition, Follower, FollowerNode, NotInHistory, Progress, Received, StatusThread, View,
@@ -20,7 +21,6 @@ use node::disk::archived_reports;
 use node::metrics::{Counter, Metrics};
 use node::{Clock, Configuration, Shutdown, Started, health};
 use std::time::Duration;
-use wire::calendar::Date;
 use wire::{Event, Nanos, Position};
 
 /// A day's end-of-day reports are skipped if the loggers cannot supply the engine's state for this long, so

@@ -7,6 +7,7 @@ use crate::file::{EventRange, MetadataError};
 use crate::parts::{File, StoreProgress, Table};
 use ::bucket::AccessDenied;
 use bytes::Bytes;
+use exchange_messages::calendar::Date;
 use node::Shutdown;
 use node::configuration::Destination;
 use object_store::ObjectStore;
@@ -15,7 +16,6 @@ use std::error::Error;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
-use wire::calendar::Date;
 
 /// The key under which store failures appear in the node's health status.
 pub(crate) const PROBLEM: &str = "store";

@@ -1,11 +1,11 @@
 //! A table in memory, column by column.
 
 use crate::long_ids::Strings;
+use exchange_messages::ClOrdId;
 use persist::Bytes;
 use std::fmt::Display;
 use std::slice::IterMut;
 use std::sync::Arc;
-use wire::ClOrdId;
 
 /// The last column of every table. It has the values of a row that do not fit their columns, as a JSON object
 /// by column name.

@@ -1,10 +1,10 @@
 //! Decimal amounts that stay comparable when two clusters give a currency different numbers of decimal
 //! places.
 
+use exchange_messages::Money;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::{Add, Neg};
-use wire::Money;
 
 /// The maximum number of decimal places of a currency.
 const MAX_DECIMALS: u8 = 18;

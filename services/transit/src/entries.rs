@@ -1,9 +1,10 @@
 //! The posts, credits and returns of a transit account. Coordinators read them to reconcile two clusters.
 
 use crate::{Amount, Position, Remittance};
+use exchange_messages::{AccountName, AttachmentKind, ClOrdId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::{AccountName, AttachmentKind, Attachments, ClOrdId};
+use wire::Attachments;
 
 /// A page of the entries of a transit account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -51,5 +51,5 @@ macro_rules! as_text {
         }
     };
 }
-as_text!(id_text, wire::ClOrdId);
-as_text!(name_text, wire::AccountName);
+as_text!(id_text, exchange_messages::ClOrdId);
+as_text!(name_text, exchange_messages::AccountName);

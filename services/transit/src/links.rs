@@ -5,13 +5,14 @@
 //! this cluster's log depends on. If the partner no longer has that position, it has lost data, and transfers
 //! must stop until a repair.
 
+use exchange_messages::batch::{Action, HistoryId, LinkState, Partner, Step};
+use exchange_messages::event::EventData;
+use exchange_messages::{AccountName, ExchangeEvent, ExchangeRules};
 use persist::{Persist, persist};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
-use wire::batch::{Action, HistoryId, LinkState, Partner, Step};
-use wire::event::EventData;
-use wire::{AccountName, Event, Outbound};
+use wire::{Event, Outbound};
 
 /// A 64-bit identifier, serialised as 16 hexadecimal digits because most JSON parsers lose precision on
 /// numbers that large.

@@ -4,10 +4,11 @@
 //! coordinators need not agree on them.
 
 use crate::{Amount, Link, Position, Remittance, Token};
+use exchange_messages::{AccountName, ClOrdId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
-use wire::{AccountName, ClOrdId, Nanos};
+use wire::Nanos;
 
 /// The maximum number of transfers or entries in a page.
 pub const PAGE_LEN: usize = 1_000;

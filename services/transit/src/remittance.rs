@@ -6,12 +6,11 @@
 use crate::Amount;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use exchange_messages::batch::{Action, ForwardStep, MAX_CARRIED_LEN, Operation, Operations, Origin, Rebook};
+use exchange_messages::{AccountName, AttachmentKind, ClOrdId, CurrencyCode, Money, ParticipantId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use wire::batch::{Action, ForwardStep, MAX_CARRIED_LEN, Operation, Operations, Origin, Rebook};
-use wire::{
-    AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, CurrencyCode, Money, ParticipantId,
-};
+use wire::{AttachmentBuffer, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The idempotency key under which the receiving cluster credits a transfer sent by `cluster`. It depends
@@ -115,7 +114,7 @@ impl Remittance {
     /// The client's reference string, if the original request has one that matches `reference`.
     pub(crate) fn reference_text(&self) -> Option<&[u8]> {
         let text = self.original()?.attachments.get(AttachmentKind::Reference)?;
-        (wire::batch::reference_of(str::from_utf8(text).ok()?) == self.reference).then_some(text)
+        (exchange_messages::batch::reference_of(str::from_utf8(text).ok()?) == self.reference).then_some(text)
     }
 
     /// Whether the full request is known. If only the payee and amount are, the credit is sent without the

@@ -5,14 +5,15 @@
 //! therefore cannot act on information that a restore or repair has superseded.
 
 use crate::{Amount, Entry, Link, Position, Remittance, Token, derived_id};
+use exchange_messages::batch::{Action, Operation, Partner, Rebook, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{
+    AccountName, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId, batch,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::batch::{self, Action, Operation, Partner, Rebook, RefusalDetail};
-use wire::event::RejectReason;
-use wire::terms::{AmountRule, HoldAction, TransferMode};
-use wire::{
-    AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId,
-};
+use wire::AttachmentBuffer;
 use zerocopy::{IntoBytes, TryFromBytes};
 
 /// The maximum number of steps in one request.

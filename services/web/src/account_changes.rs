@@ -10,13 +10,16 @@ use crate::history::{History, LogKey, LogView, Record};
 use crate::json::millis;
 use crate::state::ExchangeState;
 use crate::wallet::Positioned;
+use exchange_messages::batch::{Action, NO_HIGHEST, NO_LOWEST, Step};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{
+    AccountId, AttachmentKind, CurrencyId, EventData, ExchangeEvent, Money, ParticipantId,
+};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use utoipa::ToSchema;
-use wire::batch::{Action, NO_HIGHEST, NO_LOWEST, Step};
-use wire::terms::{AccountStatus, Overdraft};
-use wire::{AccountId, AttachmentKind, CurrencyId, Event, EventData, Money, Nanos, Outbound, ParticipantId};
+use wire::{Event, Nanos, Outbound};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// What has happened to an account.

@@ -3,12 +3,13 @@
 
 use crate::json::{Decimals, Side, millis};
 use crate::state::ExchangeState;
+use exchange_messages::auction::Call;
+use exchange_messages::{InstrumentId, Qty, auction};
 use orders::Instrument;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
-use wire::auction::{self, Call};
-use wire::{Event, InstrumentId, Nanos, Qty};
+use wire::{Event, Nanos};
 
 /// The reason for an auction call phase that ends automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]

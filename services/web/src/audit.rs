@@ -8,9 +8,11 @@
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
 use exchange_control::actions::{describe_command, describe_event, kind_of};
-use wire::event::RejectReason;
-use wire::operators::{Approval, Echo, OperatorAction, Receipt};
-use wire::{Event, EventData, Nanos, Seq};
+use exchange_messages::EventData;
+use exchange_messages::event::RejectReason;
+use exchange_messages::operators::Echo;
+use wire::operators::{Approval, OperatorAction, Receipt};
+use wire::{Event, Nanos, Seq};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The prefix of the record that names the operator who approved a command.
@@ -87,13 +89,13 @@ impl Record for AuditRecord {
 
 impl ExchangeState {
     /// Adds what an event says about an operator's command to the audit trail.
-    pub(crate) fn record_audit(&mut self, event: &Event<'_>, data: Option<&EventData<'_>>) {
+    pub(crate) fn record_audit(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         let (header, attached) = (event.header(), event.attachments());
         let (receipt, echo) = (attached.value::<Receipt>(), Echo::of(attached));
         let (effect, reported) = match (describe_event(event, self), data) {
             (Some(described), _) => described,
             (None, _) if receipt.is_none() && echo.is_none() => return,
-            (None, Some(EventData::AdministrationRefused(body))) => {
+            (None, EventData::AdministrationRefused(body)) => {
                 (refusal(body.reason), OperatorAction::default())
             }
             (None, _) => (String::new(), OperatorAction::default()),
@@ -129,17 +131,17 @@ mod tests {
     use super::*;
     use cluster::{AdminCommand, OperatorPermission, OperatorRequest, Signer};
     use exchange_control::actions::kinds;
+    use exchange_messages::{Command, CommandKind};
+    use exchange_schema::ExchangeAdminCommand;
     use exchange_schema::ExchangeSchema;
-    use wire::{AnyCommand, AttachmentBuffer, Attachments, CommandKind, ExtraCommandKind, OperatorName};
+    use wire::{AttachmentBuffer, Attachments, OperatorName};
 
-    /// One command of each kind in the wire tables that is neither a client's nor a sequencer's.
+    /// One command of each kind that is neither a client's nor a sequencer's.
     fn operator_commands() -> impl Iterator<Item = AdminCommand> {
-        let base = CommandKind::ALL.iter().filter(|kind| kind.from_operator()).map(|kind| *kind as u8);
-        let extra = ExtraCommandKind::ALL.iter().filter(|kind| kind.from_operator()).map(|kind| *kind as u8);
-        base.chain(extra).map(|kind| {
+        CommandKind::ALL.iter().filter(|kind| kind.from_operator()).map(|kind| *kind as u8).map(|kind| {
             let mut bodies =
                 (1..=u8::MAX).flat_map(|byte| (0..wire::MAX_FRAME_LEN).map(move |len| vec![byte; len]));
-            let body = bodies.find(|body| AnyCommand::read(kind, body).is_ok());
+            let body = bodies.find(|body| Command::read(kind, body).is_ok());
             AdminCommand { kind, body: body.unwrap_or_else(|| panic!("no body of kind {kind:#x} is valid")) }
         })
     }
@@ -148,22 +150,22 @@ mod tests {
     fn every_command_of_an_operator_is_echoed_and_described_in_words() {
         let state = ExchangeState::new(&market::Limits::default());
         for encoded in operator_commands() {
-            let command = encoded.any_command().expect("it is valid");
+            let command = encoded.command().expect("it is valid");
             let (echo, mut event) =
                 (Echo { command, attached: Attachments::NONE }, AttachmentBuffer::default());
             echo.add_to(&mut event);
             assert_eq!(Echo::of(event.get()), Some(echo));
             let words = describe_command(&command, Attachments::NONE, &state);
-            assert!(words.is_some_and(|words| !words.contains(" { ")), "{}", command.name());
-            assert!(kinds().contains(&kind_of(&command)), "{}", command.name());
+            assert!(words.is_some_and(|words| !words.contains(" { ")), "{}", command.kind().name());
+            assert!(kinds().contains(&kind_of(&command)), "{}", command.kind().name());
         }
     }
 
     #[test]
     fn every_command_is_open_to_exactly_one_kind_of_staff_and_only_one_to_a_sign_up_service() {
-        use ExtraCommandKind::{AuditNote, CreateCustomer, Propose, WithdrawProposal};
+        use CommandKind::{AuditNote, CreateCustomer, Propose, WithdrawProposal};
         for command in operator_commands() {
-            let (byte, kind) = (command.kind, ExtraCommandKind::of(command.kind));
+            let (byte, kind) = (command.kind, CommandKind::of(command.kind));
             let requirement = OperatorRequest::Command(command).requirement(&ExchangeSchema);
             let suffices = |permission: &OperatorPermission| {
                 let alone = [Signer {

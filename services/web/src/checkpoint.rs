@@ -7,10 +7,11 @@ use crate::ledger::{Currency, Ledger};
 use crate::state::{ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
+use exchange_messages::ParticipantId;
+use exchange_messages::customers::FIRST_CREATED;
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::customers::FIRST_CREATED;
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The checkpoint format version. Appending fields does not change it, so that checkpoints from earlier
 /// releases stay readable.

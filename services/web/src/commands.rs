@@ -1,7 +1,8 @@
 //! Makes commands atomic for readers: buffers a command's events until the last one arrives, so that they are
 //! applied together.
 
-use wire::{Event, EventData, Seq};
+use exchange_messages::{EventData, ExchangeEvent};
+use wire::{Event, Seq};
 
 /// The most bytes buffered for one command. A larger command, such as an end of day with millions of orders,
 /// is applied in parts. A ledger request stays far below this limit, even with the events of the holds that

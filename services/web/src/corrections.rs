@@ -3,14 +3,15 @@
 
 use crate::history::{HistoricTrade, LogKey, RECORDS_PER_READ};
 use crate::state::ExchangeState;
+use exchange_messages::event::{OrderView, TradeSide};
+use exchange_messages::extension::{EventExtension, OrderState};
+use exchange_messages::terms::Side;
+use exchange_messages::{ExchangeEvent, InstrumentId, Money, OrderId, Price, Qty, TradeId};
 use market::{Candle, Resolution, TradeStatus};
 use persist::{persist, persist_bytes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use wire::event::{OrderView, TradeSide};
-use wire::extension::{EventExtension, OrderState};
-use wire::terms::Side;
-use wire::{Event, InstrumentId, Money, Nanos, OrderId, Price, Qty, TradeId};
+use wire::{Event, Nanos};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Each longer candle resolution, paired with the shorter one that it is aggregated from.

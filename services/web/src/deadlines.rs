@@ -9,12 +9,13 @@ use crate::api::{Code, Problem, Trader};
 use crate::app::App;
 use crate::router::CancelScope;
 use axum::http::StatusCode;
+use exchange_messages::ClOrdId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{sleep, timeout};
-use wire::{ClOrdId, Nanos, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The longest timeout in milliseconds: a day.
 pub(crate) const MAX_TIMEOUT_MS: u64 = 86_400_000;

@@ -3,16 +3,17 @@
 
 use crate::state::ExchangeState;
 use exchange_control::actions::Names;
+use exchange_messages::customers::{CustomerTerms, SessionLogin};
+use exchange_messages::keys::TokenHash;
+use exchange_messages::terms::{InstrumentTerms, Permission, RiskLimits, Trading, Verification};
+use exchange_messages::{
+    AccountId, AttachmentKind, Command, CompId, CurrencyCode, CurrencyId, EventData, ExchangeEvent,
+    InstrumentId, ParticipantId, ParticipantName, TradeId,
+};
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::customers::{CustomerTerms, SessionLogin};
-use wire::keys::TokenHash;
 use wire::operators::Approval;
-use wire::terms::{InstrumentTerms, Permission, RiskLimits, Trading, Verification};
-use wire::{
-    AccountId, AttachmentKind, CompId, CurrencyCode, CurrencyId, Event, EventData, ExtraCommand, ExtraEvent,
-    InstrumentId, Nanos, ParticipantId, ParticipantName, SessionId, TradeId,
-};
+use wire::{Event, Nanos, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -83,12 +84,10 @@ impl SinceRules7 {
 }
 
 impl Directory {
-    /// `data` is `None` for an event about a contract.
-    fn apply(&mut self, event: &Event<'_>, data: Option<&EventData<'_>>) -> Option<()> {
+    fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<()> {
         let unrestricted = Rights { limits: RiskLimits::default(), permission: Permission::Trade };
         let (attached, now, added) = (event.attachments(), event.header().timestamp, &mut self.rules_7);
         attached.value().and_then(|Approval { id, .. }| added.proposals.remove(&id));
-        let data = data?;
         match data {
             EventData::RulesActivated(body) => added.rules = body.rules.0,
             EventData::ParticipantDefined(body) => {
@@ -111,33 +110,30 @@ impl Directory {
                 self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).permission =
                     body.permission;
             }
-            _ => {}
-        }
-        match ExtraEvent::of(data, attached)? {
-            ExtraEvent::Executed(ExtraCommand::Propose(body)) => {
+            EventData::Executed(_, Command::Propose(body)) => {
                 added.proposals.retain(|_, (until, _)| *until >= now);
                 added.proposals.insert(
                     body.id,
                     (body.until, Bytes(attached.get(AttachmentKind::Instruction)?.to_vec())),
                 );
             }
-            ExtraEvent::Executed(ExtraCommand::WithdrawProposal(body)) => {
+            EventData::Executed(_, Command::WithdrawProposal(body)) => {
                 added.proposals.remove(&{ body.id });
             }
-            ExtraEvent::Executed(ExtraCommand::SetCustomerTerms(body)) => {
+            EventData::Executed(_, Command::SetCustomerTerms(body)) => {
                 _ = added.terms.insert(body.participant, StoredTerms(body.terms));
             }
-            ExtraEvent::Executed(ExtraCommand::SetCustomerLimits(body)) => {
+            EventData::Executed(_, Command::SetCustomerLimits(body)) => {
                 self.rights
                     .insert((CUSTOMERS, body.instrument), Rights { limits: body.limits, ..unrestricted });
             }
-            ExtraEvent::DebtsReported(_, debts) => added
+            EventData::DebtsReported(_, debts) => added
                 .debts
                 .extend(debts.iter().map(|debt| (debt.of.account, debt.of.currency, debt.of.instrument))),
-            ExtraEvent::LoginChanged(body, login) => {
-                self.sessions.insert(body.session, (body.comp_id, Some(login)));
+            EventData::LoginChanged(body, login) => {
+                self.sessions.insert(body.session, (body.comp_id, Some(**login)));
             }
-            ExtraEvent::TrustChanged(body, token) => _ = self.trusted.insert(body.session, token),
+            EventData::TrustChanged(body, token) => _ = self.trusted.insert(body.session, **token),
             _ => {}
         }
         Some(())
@@ -148,13 +144,10 @@ impl ExchangeState {
     /// Updates the directory and, if an operator caused the event, the audit trail. The rest of the state
     /// must have applied the event already.
     pub(crate) fn record_administration(&mut self, event: &Event<'_>) {
-        let data = event.data().ok();
-        if data.is_none() && event.contract().is_none() {
-            return;
-        }
-        self.directory.apply(event, data.as_ref());
-        self.record_audit(event, data.as_ref());
-        if let Some(EventData::DayEnded(_)) = data {
+        let Ok(data) = event.data() else { return };
+        self.directory.apply(event, &data);
+        self.record_audit(event, &data);
+        if let EventData::DayEnded(_) = data {
             // The engine has just removed the settled contracts, and with them the accounts' limits in them.
             self.directory.rights.retain(|(_, id), _| !self.ledger.contracts.is_removed(*id));
         }

@@ -8,11 +8,12 @@
 use crate::api::{Code, Problem};
 use crate::order_ids::LongId;
 use axum::http::{HeaderMap, StatusCode};
+use exchange_messages::ClOrdId;
 use idempotency_key::{Rejection, Rules, repeated};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use wire::{ClOrdId, Nanos, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The name of the Idempotency-Key header.
 pub(crate) use idempotency_key::HEADER as IDEMPOTENCY_KEY;
@@ -70,7 +71,7 @@ impl IdempotencyKey {
             let unmarked = verbatim.filter(|_| !looks_like_uuid(text.as_bytes()));
             let printable = encode_uuid(text).or(unmarked).unwrap_or(hashed);
             let long = ClOrdId::encode(text.as_bytes()).ok().filter(ClOrdId::is_encoded);
-            let is_attached = wire::strings::is_attached(text.as_bytes());
+            let is_attached = exchange_messages::strings::is_attached(text.as_bytes());
             let long = long.unwrap_or(printable);
             let cl_ord_ids =
                 [if is_attached { key } else { long }, long, printable, verbatim.unwrap_or(hashed)];

@@ -86,7 +86,7 @@ impl Interval {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{Price, Qty};
+    use exchange_messages::{Price, Qty};
 
     fn candle(minute: u64, price: i64) -> Candle {
         let price = Price(price);

@@ -6,20 +6,21 @@ use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, Historic
 use crate::order_attributes::AttributedTerms;
 use crate::state::{ExchangeState, entered_as, unplaced_order};
 use decimals::decimal;
+use exchange_messages::attributes::{OrderAttributes, REDUCE_ONLY, ValueType};
+use exchange_messages::contracts::PositionShrank;
+use exchange_messages::event::{Liquidity, OrderStatus, OrderView};
+use exchange_messages::terms::{InstrumentTerms, PostOnly};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Notional, Price, Qty, terms};
 use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::attributes::{OrderAttributes, REDUCE_ONLY, ValueType};
-use wire::contracts::PositionShrank;
-use wire::event::{Liquidity, OrderStatus, OrderView};
-use wire::terms::{self, InstrumentTerms, PostOnly};
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
+use wire::Nanos;
 
 pub(crate) use decimals::amount::format as amount;
 
 /// Formats an amount as a decimal string, without allocating if the string is short.
-pub(crate) fn short_amount(value: wire::Money, decimals: u8) -> smol_str::SmolStr {
+pub(crate) fn short_amount(value: exchange_messages::Money, decimals: u8) -> smol_str::SmolStr {
     thread_local!(static DIGITS: std::cell::RefCell<Vec<u8>> = const { std::cell::RefCell::new(Vec::new()) });
     DIGITS.with_borrow_mut(|digits| {
         digits.clear();
@@ -168,7 +169,7 @@ named_values!(
 );
 named_values!(
     /// Why an order was cancelled or has expired.
-    CancelReason of wire::event::CancelReason {
+    CancelReason of exchange_messages::event::CancelReason {
         /// Its owner cancelled it.
         Requested = "requested",
         /// It was immediate-or-cancel, and this is what remained.
@@ -349,7 +350,7 @@ impl Order {
         matches!(self.status, Status::Cancelled | Status::Expired) && self.cancel_reason.is_none()
     }
 
-    pub(crate) fn set_cancel_reason(&mut self, reason: Option<wire::event::CancelReason>) {
+    pub(crate) fn set_cancel_reason(&mut self, reason: Option<exchange_messages::event::CancelReason>) {
         // Neither history records nor all reports have the engine's mark. A reduce-only limit order has no other way
         // to end with this reason.
         let has_shrunk = reason == Some(PositionShrank::REASON)
@@ -565,7 +566,7 @@ impl Movement {
             asset,
             amount: amount(movement.amount, decimals),
             balance: amount(movement.balance, decimals),
-            trade_id: (trade != wire::TradeId(0)).then(|| trade.to_string()),
+            trade_id: (trade != exchange_messages::TradeId(0)).then(|| trade.to_string()),
             symbol: contract_symbol(state, movement.settled),
         }
     }

@@ -1,10 +1,12 @@
 //! API key state derived from the log: the keys that operators have created, and which web node sessions
 //! share a token.
 
+use exchange_messages::EventData;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::keys::{ApiKey, Scopes, TokenHash};
 use persist::{Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::keys::{ApiKey, Scopes, TokenHash};
-use wire::{Event, ExtraEvent, Nanos, Outbound, SessionId};
+use wire::{Event, Nanos, Outbound, SessionId};
 
 /// The API keys and the sessions' logon tokens, as of the last applied event.
 #[derive(Clone, Debug, Default)]
@@ -18,9 +20,9 @@ pub(crate) struct Keyring {
 
 impl Keyring {
     pub(crate) fn apply(&mut self, event: &Event<'_>) {
-        match event.extra() {
-            Some(ExtraEvent::KeyChanged(body, key)) => self.set_key(body.session, key),
-            Some(ExtraEvent::LogonTokenChanged(body, token)) => {
+        match event.data() {
+            Ok(EventData::KeyChanged(body, &key)) => self.set_key(body.session, key),
+            Ok(EventData::LogonTokenChanged(body, &token)) => {
                 self.set_logon(body.session, token, event.header().outbound);
             }
             _ => {}

@@ -23,6 +23,7 @@
 
 use anyhow::Context;
 use exchange_config::{ExchangeConfiguration as _, SessionEntry};
+use exchange_messages::keys::{Scopes, TokenHash};
 use fix::{Secret, Version};
 use node::process::spawn_essential;
 use node::{Configuration, Shutdown};
@@ -32,7 +33,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use tokio::sync::watch;
 use wire::SessionId;
-use wire::keys::{Scopes, TokenHash};
 
 /// The allowed token lengths. The minimum is long enough to resist guessing.
 const TOKENS: std::ops::RangeInclusive<usize> = 32..=256;

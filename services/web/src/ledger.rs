@@ -5,16 +5,18 @@ use crate::contracts::{Contracts, PositionKey};
 use crate::history::{AccountMovement, MovementKind};
 use crate::markets::Markets;
 use crate::turnover::Turnover;
-use orders::{Instrument, OrderManager, RestingOrder};
-use std::collections::{BTreeMap, BTreeSet};
-use wire::contracts::{ContractEvent, PositionChange};
-use wire::event::{Event, EventData, Filled, HoldResolved, MoneyTransferred, TradeSide};
-use wire::market::{Balances, Fees, HouseFees};
-use wire::terms::{Checks, InstrumentTerms, Side, Transfer, TransferMode};
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, SessionId,
+use exchange_messages::contracts::PositionChange;
+use exchange_messages::event::{EventData, Filled, HoldResolved, MoneyTransferred, TradeSide};
+use exchange_messages::market::{Balances, Fees, HouseFees};
+use exchange_messages::terms::{Checks, InstrumentTerms, Side, Transfer, TransferMode};
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, ExchangeEvent, InstrumentId, Money, ParticipantId, Price, Qty,
     TradeId,
 };
+use orders::{Instrument, OrderManager, RestingOrder};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::event::Event;
+use wire::{Nanos, SessionId};
 
 /// A currency.
 #[derive(Clone, Copy, Debug)]
@@ -122,7 +124,7 @@ impl Ledger {
         if header.copied().is_some() {
             return;
         }
-        let Ok(data) = event.data() else { return self.apply_contract_event(event) };
+        let Ok(data) = event.data() else { return };
         let at = header.timestamp;
         self.markets.apply(event, &data, || self.owners.get(&{ header.session }).copied(), orders);
         if let EventData::MoneyMoved(body) = data {
@@ -155,7 +157,7 @@ impl Ledger {
                 self.by_owner
                     .extend(self.participant_of(header.session).map(|owner| (owner, body.order.account)));
             }
-            EventData::SessionAssigned(body) => {
+            EventData::SessionAssigned(body) | EventData::KeyChanged(body, _) => {
                 let (session, participant) = (body.session, body.participant);
                 self.owners
                     .remove(&session)
@@ -193,20 +195,14 @@ impl Ledger {
                 self.undo(at, &body.trade, body.trade.price, body.trade.qty, orders);
             }
             EventData::TradeCorrected(body) => self.correct(at, &body.trade, orders),
-            _ => {}
-        }
-    }
-
-    fn apply_contract_event(&mut self, event: &Event<'_>) {
-        match event.contract() {
-            Some(ContractEvent::ContractChanged(body)) => {
+            EventData::ContractChanged(body) => {
                 self.contracts.change(body);
                 if self.contracts.is_removed(body.instrument) {
                     self.markets.remove(body.instrument);
                 }
             }
-            Some(ContractEvent::PositionSettled(body)) => {
-                let cause = Cause::new(event.header().timestamp, MovementKind::Settlement, TradeId(0));
+            EventData::PositionSettled(body) => {
+                let cause = Cause::new(at, MovementKind::Settlement, TradeId(0));
                 let cause = Cause { settled: body.instrument, ..cause };
                 self.pay_from_pool(cause, (body.account, body.instrument), body.paid, body.pool);
             }

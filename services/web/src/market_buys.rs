@@ -4,11 +4,11 @@
 //! order that waits for its trigger or for an auction reserves funds at its stop price or, if it has none, at
 //! the reference price. An order that matches immediately reserves nothing.
 
+use exchange_messages::event::EventData;
+use exchange_messages::terms::{OrderType, Phase, Side, Terms, TimeInForce};
+use exchange_messages::{ExchangeRules, OrderId, Price};
 use orders::{Books, OrderManager, OrderQueue, Outcome, keeps_priority};
 use std::collections::BTreeMap;
-use wire::event::EventData;
-use wire::terms::{OrderType, Phase, Side, Terms, TimeInForce};
-use wire::{OrderId, Price};
 
 /// The reservation price of each open market or stop buy.
 #[derive(Clone, Debug, Default)]

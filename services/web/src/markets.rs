@@ -2,16 +2,14 @@
 //! fee, so this module repeats the engine's rule: an order keeps the rates that its participant had when the
 //! order was accepted.
 
+use exchange_messages::event::OrderView;
+use exchange_messages::market::{Fees, MarketTerms};
+use exchange_messages::terms::{InstrumentTerms, Side};
+use exchange_messages::{CurrencyId, EventData, InstrumentId, OrderId, ParticipantId, Qty};
 use orders::OrderManager;
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::BTreeMap;
-use wire::event::OrderView;
-use wire::market::{Fees, MarketTerms};
-use wire::terms::{InstrumentTerms, Side};
-use wire::{
-    AttachmentBuffer, Attachments, CurrencyId, Event, EventData, ExtraEvent, InstrumentId, OrderId,
-    ParticipantId, Qty,
-};
+use wire::{AttachmentBuffer, Attachments, Event};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Markets {
@@ -58,12 +56,8 @@ impl Markets {
             EventData::Filled(body) => self.evict_if_done(&body.order),
             EventData::Cancelled(body) => self.evict_if_done(&body.order),
             EventData::Replaced(body) => self.evict_if_done(&body.order),
+            EventData::FeeTierChanged(body, tier) => _ = self.tiers.insert(body.participant, *tier),
             _ => {
-                if let Some(ExtraEvent::FeeTierChanged(body, tier)) =
-                    ExtraEvent::of(data, event.attachments())
-                {
-                    self.tiers.insert(body.participant, tier);
-                }
                 let Some((id, terms)) = MarketTerms::of_event(data, event.attachments()) else { return };
                 if let Some(before) = usual_rate(id).filter(|before| *before != terms.fees(0).highest()) {
                     let reserves = |view: &OrderView| { view.terms.instrument } == id && Self::reserves_fee(id, view.terms.side);

@@ -25,6 +25,7 @@ use anyhow::Context;
 use axum::Router;
 use cluster::Role;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::{EventData, ExchangeEvent, ParticipantId};
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
 use http_common::monitoring::RequestMonitor;
 use http_common::server::{ServerLimits, serve_on};
@@ -41,8 +42,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::rustls::pki_types::ServerName;
-use wire::contracts::ContractEvent;
-use wire::{Event, EventData, Nanos, ParticipantId};
+use wire::{Event, Nanos};
 
 /// How often the server threads check for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -530,7 +530,7 @@ impl EventHandler {
                     .execution(trade)
                     .into_iter()
                     .for_each(|trade| self.conflator.record_book(trade.instrument));
-            } else if let Some(ContractEvent::ContractChanged(body)) = event.contract() {
+            } else if let Ok(EventData::ContractChanged(body)) = event.data() {
                 self.conflator.record_book(body.instrument);
             } else if let Ok(EventData::RulesActivated(_)) = event.data() {
                 // Republish every book, because rules version 6 removes market orders from their price

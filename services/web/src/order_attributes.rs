@@ -1,17 +1,18 @@
-//! Tracks the [optional attributes](wire::attributes) of orders, which the order manager does not keep.
+//! Tracks the [optional attributes](exchange_messages::attributes) of orders, which the order manager does not keep.
 //!
 //! No event says that a trailing stop has moved, so this module follows the prices as the engine does.
 
 use book::TrailingStops;
+use exchange_messages::attachment::LastPrice;
+use exchange_messages::attributes::OrderAttributes;
+use exchange_messages::event::{EventData, OrderView};
+use exchange_messages::stops::{Trail, TrailedStop};
+use exchange_messages::terms::{Side, Terms};
+use exchange_messages::{AttachmentKind, ExchangeRules, InstrumentId, OrderId, Price, Qty};
 use orders::{OrderManager, Outcome};
 use persist::{Malformed, Persist, Reader};
 use std::collections::BTreeMap;
-use wire::attachment::LastPrice;
-use wire::attributes::OrderAttributes;
-use wire::event::{EventData, OrderView};
-use wire::stops::{Trail, TrailedStop};
-use wire::terms::{Side, Terms};
-use wire::{AttachmentKind, Event, InstrumentId, OrderId, Price, Qty, Rules};
+use wire::{Event, Rules};
 
 /// All that a client can say about an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +30,7 @@ impl AttributedTerms {
     }
 
     pub(crate) fn is_reduce_only(&self) -> bool {
-        self.attributes.get(wire::attributes::REDUCE_ONLY) == Some(1)
+        self.attributes.get(exchange_messages::attributes::REDUCE_ONLY) == Some(1)
     }
 
     /// The terms without the stop price of a trailing stop, which the engine chooses.

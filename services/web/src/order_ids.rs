@@ -4,9 +4,10 @@
 use crate::history::{LogKey, Record};
 use crate::idempotency::text_of;
 use crate::state::ExchangeState;
-use wire::event::OrderView;
-use wire::strings::MAX_ID_LEN;
-use wire::{ClOrdId, Event, Nanos, OrderId};
+use exchange_messages::event::OrderView;
+use exchange_messages::strings::{AttachedStrings, MAX_ID_LEN};
+use exchange_messages::{ClOrdId, OrderId};
+use wire::{Event, Nanos};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// An id, padded with zeros.

@@ -6,13 +6,15 @@
 //! ignored.
 
 use crate::state::ExchangeState;
+use exchange_messages::event::Rejection;
+use exchange_messages::event::{EventData, OrderStatus, RejectReason};
+use exchange_messages::{ClOrdId, ExchangeEvent, Notional, OrderId, Qty};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::oneshot;
-use wire::attachment::TooOld;
-use wire::event::{Event, EventData, OrderStatus, RejectReason};
-use wire::{ClOrdId, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
+use wire::event::Event;
+use wire::{Nanos, Outbound, Seq, SessionId};
 
 /// The state of an order after a request, according to the gateway's reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub(crate) struct OrderReport {
     /// When the request was executed.
     pub(crate) at: Nanos,
     pub(crate) status: OrderStatus,
-    pub(crate) cancel_reason: Option<wire::event::CancelReason>,
+    pub(crate) cancel_reason: Option<exchange_messages::event::CancelReason>,
     pub(crate) qty: Qty,
     pub(crate) filled: Qty,
     pub(crate) open: Qty,
@@ -229,8 +231,8 @@ impl OutcomeTracker {
             return;
         }
         let session = header.session;
-        let Ok(Some(data)) = event.data().map(EventData::normalized) else { return };
-        let is_too_old = || event.attachments().value::<TooOld>().is_some();
+        let Ok(data) = event.data() else { return };
+        let is_too_old = |reason| Rejection::of(reason, event.attachments()) == Rejection::TooOld;
         let (name, outcome) = match data {
             // Do not resolve the request yet: the order's immediate fills may follow.
             EventData::Accepted(body) => {
@@ -239,8 +241,12 @@ impl OutcomeTracker {
             EventData::Replaced(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
-            EventData::Rejected(body) if is_too_old() => (body.order.cl_ord_id, RequestOutcome::TooOld),
-            EventData::CancelRejected(body) if is_too_old() => (body.request, RequestOutcome::TooOld),
+            EventData::Rejected(body) if is_too_old(body.reason) => {
+                (body.order.cl_ord_id, RequestOutcome::TooOld)
+            }
+            EventData::CancelRejected(body) if is_too_old(body.reason) => {
+                (body.request, RequestOutcome::TooOld)
+            }
             EventData::Rejected(body) => (
                 body.order.cl_ord_id,
                 RequestOutcome::EngineRejected { reason: body.reason, order: body.original },

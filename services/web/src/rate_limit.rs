@@ -1,12 +1,13 @@
 //! Request rate limits per IP address, API key and customer.
 
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::ParticipantId;
 use node::Configuration;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The most clients that are tracked. At this limit, idle clients are evicted first, then all IP addresses if
 /// that is not enough.

@@ -18,6 +18,14 @@ use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
 use crate::order_attributes::{AttributedTerms, TrackedAttributes};
 use crate::wallet::{FurtherEntry, Wallet};
+use exchange_messages::attachment::{Amount, IdempotentCancel};
+use exchange_messages::event::{EventData, Liquidity, OrderStatus, OrderView};
+use exchange_messages::keys::{KeyId, TokenHash};
+use exchange_messages::terms::{EngineLimit, Side, Terms};
+use exchange_messages::{
+    AccountId, ClOrdId, CurrencyId, ExchangeEvent, ExchangeRules, InstrumentId, Money, Notional, OrderId,
+    ParticipantId, Price, Qty, Symbol, TradeId,
+};
 use follower::EventPosition;
 use market::{Change, Market, TradeStatus};
 use orders::{Inconsistent, Instrument, OrderManager, Outcome, TrackedOrder};
@@ -27,15 +35,9 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 use transit::Token;
-use wire::attachment::{Amount, IdempotentCancel};
 use wire::command::AdoptedHistory;
-use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView};
-use wire::keys::TokenHash;
-use wire::terms::{EngineLimit, Side, Terms};
-use wire::{
-    AccountId, ClOrdId, CurrencyId, Event, InstrumentId, Money, Nanos, Notional, OrderId, Outbound,
-    ParticipantId, Price, Qty, SessionId, Symbol, TradeId,
-};
+use wire::event::EventHeader;
+use wire::{Event, Nanos, Outbound, SessionId};
 
 /// The exchange's state as of the last applied event.
 #[derive(Clone, Debug)]
@@ -141,7 +143,7 @@ pub(crate) const NO_EXECUTION: HistoricExecution = HistoricExecution {
     order: OrderId(0),
     instrument: InstrumentId(0),
     side: Side::Buy,
-    order_type: wire::terms::OrderType::Limit,
+    order_type: exchange_messages::terms::OrderType::Limit,
     liquidity: Liquidity::Maker,
     reserved: 0,
     price: Price(0),
@@ -346,7 +348,8 @@ impl ExchangeState {
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
                 self.orders.raise_executions(body.value);
             }
-            EventData::SessionAssigned(body) => {
+            EventData::LogonTokenChanged(..) => self.keyring.apply(event),
+            EventData::SessionAssigned(body) | EventData::KeyChanged(body, _) => {
                 self.keyring.apply(event);
                 if self.serves_customers && body.session.is_key() {
                     self.traders.insert(body.session);
@@ -440,8 +443,8 @@ impl ExchangeState {
         data: &EventData<'_>,
         former_terms: Option<AttributedTerms>,
     ) {
-        let (cl_ord_id, request) = match (data.normalized(), former_terms) {
-            (Some(EventData::Accepted(body)), _) => {
+        let (cl_ord_id, request) = match (*data, former_terms) {
+            (EventData::Accepted(body), _) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
                 let amount = event.attachments().value().map(|Amount(amount)| amount);
                 (
@@ -453,7 +456,7 @@ impl ExchangeState {
                     },
                 )
             }
-            (Some(EventData::Replaced(body)), Some(before)) => {
+            (EventData::Replaced(body), Some(before)) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
                 (
                     cl_ord_id,
@@ -464,10 +467,10 @@ impl ExchangeState {
                     },
                 )
             }
-            (Some(EventData::Cancelled(body)), _) if !{ body.request }.is_empty() => {
+            (EventData::Cancelled(body), _) if !{ body.request }.is_empty() => {
                 (body.request, ExecutedRequest::Cancelled { order: body.order.order })
             }
-            (Some(EventData::MassCancelled(body)), _) => {
+            (EventData::MassCancelled(body), _) => {
                 let only = event.attachments().value().map(|IdempotentCancel(instrument)| instrument);
                 (body.request, ExecutedRequest::CancelledAll { orders: body.count, only })
             }
@@ -490,8 +493,8 @@ impl ExchangeState {
 
     /// The customer that owns an API key. A customer is a participant that was created at runtime instead of
     /// in the configuration. Returns `None` for any other owner.
-    pub(crate) fn customer_of(&self, key: SessionId) -> Option<wire::ParticipantId> {
-        self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED)
+    pub(crate) fn customer_of(&self, key: SessionId) -> Option<exchange_messages::ParticipantId> {
+        self.ledger.participant_of(key).filter(|owner| owner.0 >= exchange_messages::customers::FIRST_CREATED)
     }
 
     /// The newest instrument with this symbol, which may be a removed contract.
@@ -707,7 +710,7 @@ pub(crate) fn unplaced_order(terms: Terms, cl_ord_id: ClOrdId) -> OrderView {
 
 /// Whether an order never rests in continuous trading.
 fn is_immediate(terms: &Terms) -> bool {
-    use wire::terms::{OrderType, TimeInForce};
+    use exchange_messages::terms::{OrderType, TimeInForce};
     matches!(terms.time_in_force, TimeInForce::ImmediateOrCancel | TimeInForce::FillOrKill)
         || matches!(terms.order_type, OrderType::Market)
 }

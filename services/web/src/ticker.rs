@@ -3,12 +3,13 @@
 use crate::auction::Auction;
 use crate::json::{Decimals, Phase, amount, level, millis};
 use crate::state::ExchangeState;
+use exchange_messages::terms::Side;
+use exchange_messages::{Price, Qty};
 use market::{Candle, Resolution};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::terms::Side;
-use wire::{Nanos, Price, Qty};
+use wire::Nanos;
 
 const HOUR: u64 = 3_600 * Nanos::SECOND.0;
 const STEP: u64 = HOUR / 12;

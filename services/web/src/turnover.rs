@@ -1,8 +1,9 @@
 //! Counts the current day's trades for the operator's overview.
 
+use exchange_messages::CurrencyId;
 use persist::{Malformed, Persist, Reader};
 use std::collections::BTreeMap;
-use wire::{CurrencyId, Nanos};
+use wire::Nanos;
 
 /// The number of trades, their value and their fees.
 pub(crate) type Figures = [i128; 3];

@@ -3,7 +3,7 @@
 
 use cluster::stream_state::FIRST_ADMINISTRATIVE_KIND;
 use std::fmt::Debug;
-use wire::{AttachmentBuffer, CommandBody, CommandKind, Frame, Nanos, Rules, SourceSeq};
+use wire::{AttachmentBuffer, ClusterCommandKind, CommandBody, Frame, Nanos, Rules, SourceSeq};
 
 /// A command that the sequencer itself originates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,12 +19,7 @@ pub struct OwnCommand {
 impl OwnCommand {
     /// Encodes `body` as a command without attachments.
     pub fn of<B: CommandBody>(body: &B) -> Self {
-        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
-    }
-
-    /// Like [`OwnCommand::of`], for a command that was added in rules version 6 or later.
-    pub fn of_extra<B: wire::ExtraCommandBody>(body: &B) -> Self {
-        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
+        Self { kind: B::KIND, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
     }
 }
 
@@ -59,7 +54,9 @@ impl Logged {
                 body: frame.parts().0.into(),
                 is_own: { frame.header().source_seq } == SourceSeq(0),
             }
-        } else if kind == CommandKind::EpochStart as u8 || kind == CommandKind::RulesVersion as u8 {
+        } else if kind == ClusterCommandKind::EpochStart as u8
+            || kind == ClusterCommandKind::RulesVersion as u8
+        {
             Self::Beginning
         } else {
             Self::Other

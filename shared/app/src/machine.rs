@@ -12,7 +12,7 @@ use std::error::Error;
 use std::fmt::Debug;
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
-use wire::{Frame, Nanos, Outbound, Position, Rules};
+use wire::{ClusterCommandKind, Frame, Nanos, Outbound, Position, Rules};
 
 /// Executes commands deterministically. The outcome must depend only on the frames, so an implementation must
 /// not read a clock, draw random numbers or do I/O.
@@ -78,6 +78,12 @@ pub trait Machine: Executor + Debug + Send + 'static {
     /// # Errors
     /// The configuration exceeds what the machine supports.
     fn new(config: &Self::Config) -> Result<Self, Self::ConfigError>;
+
+    /// The name of a kind of command, for messages to operators.
+    #[must_use]
+    fn command_name(kind: u8) -> Option<&'static str> {
+        ClusterCommandKind::of(kind).map(ClusterCommandKind::name)
+    }
 
     /// The rules version that the log has activated.
     fn rules(&self) -> Rules;

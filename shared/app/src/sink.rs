@@ -4,13 +4,11 @@
 //! the next *outbound number*, a gap-free sequence across all commands. It depends only on the log, so
 //! receivers can deduplicate the events of different engines.
 
-#[cfg(feature = "exchange")]
-use wire::EventBody;
 use wire::attachment::Attachment;
 use wire::event::EventMetadata;
 use wire::{
-    AttachmentBuffer, Attachments, Event, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, SessionId,
-    event,
+    AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
+    SessionId, event,
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
@@ -120,7 +118,6 @@ impl EventSink {
     /// Adds an event addressed to `session`. `report` is the event's sequence number among that session's
     /// events.
     #[inline]
-    #[cfg(feature = "exchange")]
     pub fn emit<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: &B) {
         let (to, metadata) = self.add(session, report);
         event::write(to, metadata, body);
@@ -128,7 +125,6 @@ impl EventSink {
 
     /// Like `emit`, but takes a closure so that the body can be constructed in place.
     #[inline(always)]
-    #[cfg(feature = "exchange")]
     pub fn emit_with<B: EventBody>(
         &mut self,
         session: SessionId,
@@ -177,7 +173,6 @@ impl EventSink {
     /// A fast path for `attach`. The last event must have body type `B`, and must still fit in one buffer
     /// with the attachments.
     #[inline(always)]
-    #[cfg(feature = "exchange")]
     pub fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
         attachments.append_to(&mut self.buffers[self.last].0, event::EVENT_HEADER_LEN + size_of::<B>());
     }
@@ -270,7 +265,6 @@ impl EventSink {
 
     /// Adds an event that is addressed to no session.
     #[inline(never)]
-    #[cfg(feature = "exchange")]
     pub fn announce<B: EventBody>(&mut self, body: &B) {
         self.emit(SessionId(0), ReportSeq(0), body);
     }
@@ -350,24 +344,26 @@ impl EventSink {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::event::RulesActivated;
-    use wire::{Event, Rules};
 
-    fn body(rules: u32) -> RulesActivated {
-        RulesActivated { rules: Rules(rules), reserved: [0; 4] }
+    #[derive(IntoBytes, Immutable)]
+    #[repr(C)]
+    struct Counted(u32);
+
+    impl EventBody for Counted {
+        const KIND: u8 = wire::prelude::FIRST_EVENT_KIND;
     }
 
     #[test]
     fn events_are_numbered_across_commands_and_keep_their_order_when_the_sink_grows() {
         let mut sink = EventSink::with_capacity(2);
         sink.begin(Position::GENESIS, Nanos(7));
-        for rules in 0..5 {
-            sink.announce(&body(rules));
+        for count in 0..5 {
+            sink.announce(&Counted(count));
         }
         assert_eq!(sink.len(), 5);
         assert_eq!(sink.outbound(), Outbound(6));
         sink.begin(Position::GENESIS, Nanos(8));
-        sink.announce(&body(9));
+        sink.announce(&Counted(9));
         assert_eq!(sink.iter().len(), 1);
         for bytes in sink.iter_mut() {
             event::set_publisher(bytes, event::PublishingEngine::default());

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use wire::command::{EpochStart, Tick};
 use wire::operators::{OpenCluster, OperatorAction};
-use wire::{Command, CommandKind, Epoch, Frame, Nanos, Rules, Seq};
+use wire::{ClusterCommand, ClusterCommandKind, Epoch, Frame, Nanos, Rules, Seq};
 
 /// What an operator is told about a closed cluster.
 pub const NEXT_STEP: &str = "Nothing trades or pays until you have repeated the lost decisions, and opened the cluster with `lockstep open`.";
@@ -113,10 +113,10 @@ impl Closure {
     #[inline]
     #[must_use]
     pub fn begun_by(frame: &Frame<'_>) -> Option<Self> {
-        if frame.header().kind != CommandKind::EpochStart as u8 {
+        if frame.header().kind != ClusterCommandKind::EpochStart as u8 {
             return None;
         }
-        let Ok(Command::EpochStart(start)) = frame.command() else { return None };
+        let Ok(ClusterCommand::EpochStart(start)) = frame.cluster_command() else { return None };
         let (epoch, since) = (frame.position().epoch, frame.header().timestamp);
         Some(Self { reason: ClosureReason::of_epoch(start)?, epoch, after: start.parent_seq, since })
     }
@@ -139,7 +139,7 @@ impl Closure {
     /// The operator's command that ends this closure.
     #[must_use]
     pub fn opening(&self, act: OperatorAction) -> AdminCommand {
-        AdminCommand::of(&Tick {}).with_value(&OpenCluster { closed_in: self.epoch, act })
+        AdminCommand::of_with(&Tick {}, &OpenCluster { closed_in: self.epoch, act })
     }
 }
 
@@ -158,6 +158,7 @@ impl AdminCommand {
     /// The decision to open the cluster, if this command carries one.
     #[must_use]
     pub fn opening(&self) -> Option<OpenCluster> {
-        self.parts().1.value().filter(|_| matches!(self.command(), Ok(Command::Tick(_))))
+        let Ok((ClusterCommand::Tick(_), attached)) = self.cluster_command() else { return None };
+        attached.value()
     }
 }

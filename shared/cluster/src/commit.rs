@@ -11,7 +11,7 @@ use crate::electorate::{Electorate, Voter};
 use crate::planted::{Fault, planted};
 use std::collections::BTreeMap;
 use wire::command::{CommitStart, EpochStart};
-use wire::{Ack, Command, Epoch, Frame, Position, Seq};
+use wire::{Ack, ClusterCommand, Epoch, Frame, Position, Seq};
 
 /// The maximum number of loggers whose acknowledgements are buffered while the voters are still unknown, that
 /// is, until the epoch's first frame arrives.
@@ -89,9 +89,9 @@ impl CommitTracker {
             return;
         }
         let at = frame.position();
-        match frame.command() {
-            Ok(Command::EpochStart(start)) => self.begin(EpochInfo::from_start(at, start)),
-            Ok(Command::EpochOpen(_)) => self.opens_at = self.opens_at.or(Some(at.seq)),
+        match frame.cluster_command() {
+            Ok(ClusterCommand::EpochStart(start)) => self.begin(EpochInfo::from_start(at, start)),
+            Ok(ClusterCommand::EpochOpen(_)) => self.opens_at = self.opens_at.or(Some(at.seq)),
             _ => return,
         }
         self.advance();

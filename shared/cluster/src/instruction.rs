@@ -4,13 +4,14 @@
 use crate::control::{self, ControlError};
 use crate::permissions::OperatorPermission;
 use crate::quorum_loss::RecoveryOrder;
+use crate::schema::{CommandSummary, Schema};
 use serde::{Deserialize, Serialize};
-use wire::extra::Propose;
-use wire::operators::OperatorAction;
-use wire::operators::Receipt;
+use wire::attachment::Attachment;
+use wire::command::Propose;
+use wire::operators::{OperatorAction, Receipt};
 use wire::{
-    AnyCommand, AttachmentKind, Attachments, Command, FrameError, Nanos, NodeId, OperatorName, Position,
-    ReasonText,
+    AttachmentBuffer, Attachments, ClusterAttachmentKind, ClusterCommand, FrameError, Nanos, NodeId,
+    OperatorName, Position, ReasonText,
 };
 
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
@@ -61,7 +62,7 @@ pub enum OperatorRequest {
 /// A command for the log, encoded as in a frame.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AdminCommand {
-    /// The [`wire::CommandKind`].
+    /// The [kind](wire::CommandBody::KIND) of the body.
     pub kind: u8,
     /// The encoded body, followed by any attachments in the same layout as in a frame.
     pub body: Vec<u8>,
@@ -71,29 +72,36 @@ impl AdminCommand {
     /// Encodes a command.
     #[must_use]
     pub fn of<B: wire::CommandBody>(body: &B) -> Self {
-        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec() }
+        Self { kind: B::KIND, body: body.as_bytes().to_vec() }
     }
 
-    /// Decodes the command.
+    /// Encodes a command with one attachment.
+    #[must_use]
+    pub fn of_with<B: wire::CommandBody>(body: &B, value: &impl Attachment) -> Self {
+        Self::of(body).with(AttachmentBuffer::of(value).get())
+    }
+
+    /// Decodes one of the cluster's own commands, and returns it with its attachments.
+    ///
+    /// # Errors
+    /// The command is an application's, or it is malformed.
+    pub fn cluster_command(&self) -> Result<(ClusterCommand<'_>, Attachments<'_>), FrameError> {
+        let (body, attachments) = self.split(ClusterCommand::read(self.kind, &self.body).is_ok());
+        Ok((ClusterCommand::read(self.kind, body)?, attachments))
+    }
+
+    /// Decodes the command as far as the cluster needs to.
     ///
     /// # Errors
     /// This release does not know the command, or it is malformed.
-    pub fn command(&self) -> Result<Command<'_>, FrameError> {
-        Command::read(self.kind, self.parts().0)
+    pub fn summary(&self, schema: &dyn Schema) -> Result<CommandSummary, FrameError> {
+        schema.summarize(self.kind, self.parts(schema).0)
     }
 
-    /// Encodes a command that was introduced in rules version 6 or later.
+    /// The name of the command's kind, for log lines.
     #[must_use]
-    pub fn of_extra<B: wire::ExtraCommandBody>(body: &B) -> Self {
-        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec() }
-    }
-
-    /// Decodes the command, including kinds introduced in rules version 6 or later.
-    ///
-    /// # Errors
-    /// As [`AdminCommand::command`].
-    pub fn any_command(&self) -> Result<AnyCommand<'_>, FrameError> {
-        AnyCommand::read(self.kind, self.parts().0)
+    pub fn name(&self, schema: &dyn Schema) -> &'static str {
+        self.summary(schema).map_or("unknown", |summary| summary.name)
     }
 
     /// Appends attachments. The command must not have any yet.
@@ -108,9 +116,9 @@ impl AdminCommand {
 
     /// Returns a copy of the command with `value` added to its attachments.
     #[must_use]
-    pub fn with_value(&self, value: &impl wire::attachment::Attachment) -> Self {
-        let (body, attachments) = self.parts();
-        let mut all = wire::AttachmentBuffer::default();
+    pub fn with_value(&self, schema: &dyn Schema, value: &impl Attachment) -> Self {
+        let (body, attachments) = self.parts(schema);
+        let mut all = AttachmentBuffer::default();
         all.set(attachments);
         all.add(value);
         Self { kind: self.kind, body: body.to_vec() }.with(all.get())
@@ -123,29 +131,33 @@ impl AdminCommand {
     /// already has some. Since rules version 7 every command does, because consoles and web nodes attach a
     /// receipt.
     #[must_use]
-    pub fn approved(&self, approval: &wire::operators::Approval) -> Self {
-        if self.parts().1.is_empty() { self.clone() } else { self.with_value(approval) }
+    pub fn approved(&self, schema: &dyn Schema, approval: &wire::operators::Approval) -> Self {
+        if self.parts(schema).1.is_empty() { self.clone() } else { self.with_value(schema, approval) }
     }
 
     /// The instruction that awaits approval, if this is a `Propose` command.
     #[must_use]
     pub fn proposed(&self) -> Option<SignedInstruction> {
-        let bytes = self.parts().1.get(AttachmentKind::Instruction);
-        control::decode(bytes.filter(|_| self.kind == wire::ExtraCommandKind::Propose as u8)?).ok()
+        let Ok((ClusterCommand::Propose(_), attached)) = self.cluster_command() else { return None };
+        control::decode(attached.get(ClusterAttachmentKind::Instruction)?).ok()
     }
 
-    /// Splits the bytes into body and attachments. Bodies have fixed lengths, so any further bytes are
-    /// attachments.
+    /// Splits the bytes into body and attachments.
     #[must_use]
-    pub fn parts(&self) -> (&[u8], Attachments<'_>) {
-        let is_bare_body = AnyCommand::read(self.kind, &self.body).is_ok();
+    pub fn parts(&self, schema: &dyn Schema) -> (&[u8], Attachments<'_>) {
+        self.split(schema.summarize(self.kind, &self.body).is_ok())
+    }
+
+    /// Nothing marks whether there are attachments, and the end of a body could be mistaken for them. Bodies have
+    /// fixed lengths, so the caller tells by trying to decode all bytes as a body.
+    fn split(&self, is_bare_body: bool) -> (&[u8], Attachments<'_>) {
         Attachments::split(&self.body).filter(|_| !is_bare_body).unwrap_or((&self.body, Attachments::NONE))
     }
 
     /// The operators named in the command's body and in its attachments.
-    pub fn operators(&self) -> impl Iterator<Item = OperatorName> {
-        let in_body = self.any_command().ok().and_then(|command| command.act());
-        let in_receipt = self.parts().1.value().map(|Receipt { act, .. }| act);
+    pub fn operators(&self, schema: &dyn Schema) -> impl Iterator<Item = OperatorName> {
+        let in_body = self.summary(schema).ok().and_then(|summary| summary.act);
+        let in_receipt = self.parts(schema).1.value().map(|Receipt { act, .. }| act);
         in_body
             .into_iter()
             .chain(in_receipt)
@@ -192,7 +204,7 @@ impl OperatorRequest {
     /// The request's priority. Everything except log commands is urgent, and a proposal inherits the priority
     /// of the instruction that it wraps.
     #[must_use]
-    pub fn priority(&self, schema: &dyn crate::Schema) -> Priority {
+    pub fn priority(&self, schema: &dyn Schema) -> Priority {
         let Self::Command(command) = self else { return Priority::Urgent };
         if let Some(proposed) = command.proposed().and_then(|signed| signed.instruction().ok()) {
             return proposed.request.priority(schema);
@@ -248,19 +260,26 @@ impl SignedInstruction {
     ///
     /// Returns `None` unless this is a command that can carry an approval: see [`AdminCommand::approved`].
     #[must_use]
-    pub fn proposal(&self) -> Option<Instruction> {
+    pub fn proposal(&self, schema: &dyn Schema) -> Option<Instruction> {
         let Instruction { cluster, id, until, by, why, request: OperatorRequest::Command(command) } =
             self.instruction().ok()?
         else {
             return None;
         };
         let act = OperatorAction { by, why };
-        let mut attached = wire::AttachmentBuffer::of(&Receipt { id: !id, act });
-        attached.add_bytes(AttachmentKind::Instruction, &control::encode(self).ok()?);
+        let mut attached = AttachmentBuffer::of(&Receipt { id: !id, act });
+        attached.add_bytes(ClusterAttachmentKind::Instruction, &control::encode(self).ok()?);
         let proposal =
-            AdminCommand::of_extra(&Propose { id, until, proposed: command.kind, act }).with(attached.get());
+            AdminCommand::of(&Propose { id, until, proposed: command.kind, act }).with(attached.get());
         let request = OperatorRequest::Command(proposal);
-        (!command.parts().1.is_empty()).then_some(Instruction { cluster, id: !id, until, by, why, request })
+        (!command.parts(schema).1.is_empty()).then_some(Instruction {
+            cluster,
+            id: !id,
+            until,
+            by,
+            why,
+            request,
+        })
     }
 }
 
@@ -338,9 +357,9 @@ pub enum InstructionRefusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::command::MoveMoney;
-    use wire::terms::{OperatorAction, Transfer};
-    use wire::{AccountId, CommandKind, CurrencyId, MAX_FRAME_LEN, Money};
+    use wire::MAX_FRAME_LEN;
+    use wire::command::ResetTime;
+    use wire::operators::OperatorAction;
 
     fn act() -> OperatorAction {
         OperatorAction {
@@ -351,19 +370,13 @@ mod tests {
 
     #[test]
     fn an_encoded_command_can_be_decoded() {
-        let money = MoveMoney {
-            account: AccountId(7),
-            currency: CurrencyId(1),
-            direction: Transfer::Deposit,
-            reserved: 0,
-            amount: Money(1_000),
-            act: act(),
-        };
-        let order = AdminCommand::of(&money);
-        assert_eq!(order.command(), Ok(Command::MoveMoney(&money)));
-        assert_eq!(order.command().ok().and_then(|command| command.act()), Some(act()));
-        let cut = AdminCommand { kind: CommandKind::EndDay as u8, body: vec![1; 3] };
-        assert!(cut.command().is_err());
+        let (body, receipt) = (ResetTime { act: act() }, Receipt { id: 7, act: act() });
+        let bare = AdminCommand::of(&body);
+        assert_eq!(bare.cluster_command(), Ok((ClusterCommand::ResetTime(&body), Attachments::NONE)));
+        let attached = AdminCommand::of_with(&body, &receipt);
+        let (command, attachments) = attached.cluster_command().expect("whole");
+        assert_eq!((command.act(), attachments.value()), (Some(act()), Some(receipt)));
+        assert!(AdminCommand { body: vec![1; 3], ..bare }.cluster_command().is_err());
     }
 
     #[test]

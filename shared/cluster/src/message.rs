@@ -112,7 +112,7 @@ pub enum Message {
         upto: Position,
     },
     /// From the leading sequencer, sent along with each status report: the active rules version allows
-    /// [`AuditNote`](wire::extra::AuditNote) commands. Supervisors do not read the log, so they have no other
+    /// [`AuditNote`](wire::command::AuditNote) commands. Supervisors do not read the log, so they have no other
     /// way to know this.
     AcceptsAuditNotes,
     /// Like [`Message::AcceptsAuditNotes`], for the notes about changed operators.

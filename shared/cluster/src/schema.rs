@@ -4,8 +4,10 @@ use crate::permissions::Requirement;
 use crate::{AdminCommand, InstructionRefusal, OperatorPermission, Priority};
 use std::fmt::{self, Debug};
 use std::panic::RefUnwindSafe;
+use wire::ClusterCommand;
 use wire::command::RulesVersion;
-use wire::{CommandKind, Event, ExtraCommandKind, Frame, FrameError, Rules};
+use wire::operators::OperatorAction;
+use wire::{ClusterCommandKind, Event, Frame, FrameError, Rules};
 
 /// The version of the cluster's own behaviour (digests, datagram format, authentication) with which a custom
 /// service starts a new log. The exchange does not use this constant, because its rules version governs both
@@ -43,6 +45,15 @@ pub const fn level_of(command: &RulesVersion) -> Rules {
     Rules(command.reserved[0] as u32)
 }
 
+/// What the cluster needs to know of a command whose meaning only the application knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CommandSummary {
+    /// The name of its kind.
+    pub name: &'static str,
+    /// The operator that its body names, and the reason.
+    pub act: Option<OperatorAction>,
+}
+
 /// Validates, authorises and formats an application's messages. The default methods suit an application that
 /// defines no operator commands of its own.
 pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
@@ -65,14 +76,21 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
         false
     }
 
+    /// Decodes the body of a command, without attachments.
+    ///
+    /// # Errors
+    /// This build does not know the kind, or the body is malformed.
+    fn summarize(&self, kind: u8, body: &[u8]) -> Result<CommandSummary, FrameError> {
+        let command = ClusterCommand::read(kind, body)?;
+        Ok(CommandSummary { name: command.kind().name(), act: command.act() })
+    }
+
     /// The minimum rules version for an operator command, or `None` if this build does not recognise it as an
     /// operator command.
     fn required_rules(&self, command: &AdminCommand) -> Option<Rules> {
-        let is_known = match command.any_command().ok()? {
-            wire::AnyCommand::Base(wire::Command::RulesVersion(body)) => {
-                self.newest_rules() >= { body.rules }
-            }
-            _ => command.kind == ExtraCommandKind::ResetTime as u8,
+        let is_known = match command.cluster_command().ok()?.0 {
+            ClusterCommand::RulesVersion(body) => self.newest_rules() >= { body.rules },
+            other => matches!(other, ClusterCommand::ResetTime(_)),
         };
         is_known.then_some(Rules(1))
     }
@@ -83,7 +101,7 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
     /// The command is not one that operators can issue.
     fn requirement(&self, command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
         self.required_rules(command).ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
-        let activates = command.kind == CommandKind::RulesVersion as u8;
+        let activates = command.kind == ClusterCommandKind::RulesVersion as u8;
         Ok(Requirement::of(if activates { OperatorPermission::Nodes } else { OperatorPermission::Recovery }))
     }
 

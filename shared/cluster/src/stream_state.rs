@@ -8,16 +8,19 @@
 use crate::electorate::{Electorate, Voter};
 use crate::{Closure, ClosureReason, EpochInfo, GatewayInstance};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use wire::command::MAX_LOGGERS;
 use wire::shared_frame::REQUEST_KINDS;
 use wire::{
-    Chain, Command, CommandKind, Epoch, Frame, FrameHeader, Incarnation, Nanos, NodeId, OPERATORS, Position,
-    Rules, Seq,
+    Chain, ClusterCommand, ClusterCommandKind, Epoch, Frame, FrameHeader, Incarnation, Nanos, NodeId,
+    OPERATORS, Position, Rules, Seq,
 };
 
 /// The first of the administrative command kinds.
 pub const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
 const _: () = assert!(REQUEST_KINDS.end == FIRST_ADMINISTRATIVE_KIND);
+/// The kinds of the commands with which a sequencer defines an application's initial state in a new log.
+const FOUNDING_KINDS: Range<u8> = FIRST_ADMINISTRATIVE_KIND..ClusterCommandKind::ResetTime as u8;
 
 /// Whether the frame holds ordinary client requests, as nearly all do. Such a frame changes only the
 /// timestamp and its gateway's progress.
@@ -80,41 +83,41 @@ impl StreamUpdate {
         let header = frame.header();
         let gateway = GatewayInstance { gateway: header.source, incarnation: header.incarnation };
         let number = { header.source_seq }.0;
-        let kind = CommandKind::of(header.kind);
-        let change = if header.kind == wire::ExtraCommandKind::ResetTime as u8 {
+        let kind = ClusterCommandKind::of(header.kind);
+        let change = if header.kind == wire::ClusterCommandKind::ResetTime as u8 {
             Change::ResetTime(gateway, number, frame.position().seq)
         } else if number > 0 {
             Change::Command(gateway, number)
         } else {
             match kind {
-                Some(CommandKind::EpochStart) => match frame.command() {
-                    Ok(Command::EpochStart(start)) => Change::Start(Box::new((
+                Some(ClusterCommandKind::EpochStart) => match frame.cluster_command() {
+                    Ok(ClusterCommand::EpochStart(start)) => Change::Start(Box::new((
                         EpochInfo::from_start(frame.position(), start),
                         Closure::begun_by(frame),
                     ))),
                     _ => Change::Other,
                 },
-                Some(CommandKind::EpochOpen) => Change::Open(frame.position().seq),
-                Some(CommandKind::RulesVersion) => Change::Rules(match frame.command() {
-                    Ok(Command::RulesVersion(body)) => body.reserved[0],
+                Some(ClusterCommandKind::EpochOpen) => Change::Open(frame.position().seq),
+                Some(ClusterCommandKind::RulesVersion) => Change::Rules(match frame.cluster_command() {
+                    Ok(ClusterCommand::RulesVersion(body)) => body.reserved[0],
                     _ => 0,
                 }),
-                Some(CommandKind::Quarantine) => match frame.command() {
-                    Ok(Command::Quarantine(body)) => {
+                Some(ClusterCommandKind::Quarantine) => match frame.cluster_command() {
+                    Ok(ClusterCommand::Quarantine(body)) => {
                         Change::Quarantine(Position { epoch: body.epoch, seq: body.seq, chain: body.chain })
                     }
                     _ => Change::Other,
                 },
-                Some(kind) if kind as u8 >= FIRST_ADMINISTRATIVE_KIND => Change::Administration,
+                None if FOUNDING_KINDS.contains(&header.kind) => Change::Administration,
                 _ => Change::Other,
             }
         };
-        let snapshot = kind.filter(|kind| kind.takes_snapshot()).map(|_| frame.position());
+        let snapshot = wire::command::takes_snapshot(header.kind).then(|| frame.position());
         // A `RulesVersion` from an operator has a source sequence number, so the code above classified it as
         // a plain `Change::Command`. Extract the activated version here, whoever sent the command.
         let activation = match kind {
-            Some(CommandKind::RulesVersion) => match frame.command() {
-                Ok(Command::RulesVersion(body)) => Some(body),
+            Some(ClusterCommandKind::RulesVersion) => match frame.cluster_command() {
+                Ok(ClusterCommand::RulesVersion(body)) => Some(body),
                 _ => None,
             },
             _ => None,
@@ -535,12 +538,14 @@ pub enum StreamStateError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_messages::command::EndDay;
     use proptest::prelude::*;
     use wire::command::{
-        AdoptedHistory, CommitStart, EndDay, EpochOpen, EpochStart, GatewayOpen, OperatorAction, Quarantine,
-        RulesVersion, Snapshot, SnapshotReason, Tick,
+        AdoptedHistory, CommitStart, EpochOpen, EpochStart, GatewayOpen, Quarantine, RulesVersion, Snapshot,
+        SnapshotReason, Tick,
     };
     use wire::frame::{self, Origin};
+    use wire::operators::OperatorAction;
     use wire::{CommandBody, MAX_FRAME_LEN, SourceSeq};
 
     /// Sequences a command after `at`, advances `at`, and applies the frame to `state`.

@@ -7,8 +7,10 @@ pub use utc::Utc;
 use crate::Schema;
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
-use wire::command::{CommitStart, OperatorAction, Presence, SnapshotReason};
-use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, OPERATORS, Position, Seq};
+use wire::ClusterCommand;
+use wire::command::{CommitStart, Presence, SnapshotReason};
+use wire::operators::OperatorAction;
+use wire::{Event, Frame, OPERATORS, Position, Seq};
 
 /// What the author of a service should look for when two executions of the same log differ.
 pub const DIVERGENCE_HINT: &str = "In a service, the usual causes are the order of a HashMap or HashSet (use BTreeMap or BTreeSet), \
@@ -125,17 +127,9 @@ pub fn opening(attached: wire::Attachments<'_>) -> impl Display + use<> {
 }
 
 /// Writes one of the cluster's own commands.
-pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> fmt::Result {
-    const OTHER: &str = "a command of another application";
-    let command = match command {
-        AnyCommand::Base(command) => command,
-        AnyCommand::Extra(ExtraCommand::ResetTime(body)) => {
-            return write!(f, "reset time{}", operator(body.act));
-        }
-        AnyCommand::Extra(_) => return f.write_str(OTHER),
-    };
+pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &ClusterCommand<'_>) -> fmt::Result {
     match *command {
-        Command::EpochStart(body) => {
+        ClusterCommand::EpochStart(body) => {
             let body = *body;
             let (sequencer, nonce, cluster) = ({ body.sequencer }, { body.nonce }, { body.cluster });
             let parent =
@@ -161,17 +155,17 @@ pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> 
                 CommitStart::AtOpen => f.write_str("; nothing is committed before its epoch open"),
             }
         }
-        Command::Tick(_) => f.write_str("tick"),
-        Command::EpochOpen(_) => f.write_str("epoch open"),
-        Command::Snapshot(body) => f.write_str(match body.why {
+        ClusterCommand::Tick(_) => f.write_str("tick"),
+        ClusterCommand::EpochOpen(_) => f.write_str("epoch open"),
+        ClusterCommand::Snapshot(body) => f.write_str(match body.why {
             SnapshotReason::Schedule => "snapshot: by the schedule",
             SnapshotReason::Asked => "snapshot: asked for",
         }),
-        Command::Quarantine(body) => {
+        ClusterCommand::Quarantine(body) => {
             let position = Position { epoch: body.epoch, seq: body.seq, chain: body.chain };
             write!(f, "quarantine: what stands at {position} is not executed{}", operator(body.act))
         }
-        Command::RulesVersion(body) => match crate::schema::revision_of(body) {
+        ClusterCommand::RulesVersion(body) => match crate::schema::revision_of(body) {
             0 => write!(f, "rules version: {} from here on", { body.rules }),
             revision => write!(
                 f,
@@ -179,7 +173,7 @@ pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> 
                 { body.rules }
             ),
         },
-        Command::GatewayPresence(body) => {
+        ClusterCommand::GatewayPresence(body) => {
             let presence = match body.presence {
                 Presence::Silent => "silent: its clients are cut off",
                 Presence::Heard => "heard again",
@@ -188,10 +182,12 @@ pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> 
                 body.incarnation
             })
         }
-        Command::GatewayOpen(body) => {
+        ClusterCommand::GatewayOpen(body) => {
             write!(f, "gateway open: a new life begins, wire version {}", { body.version })
         }
-        #[allow(unreachable_patterns, reason = "`wire` may have the exchange's commands")]
-        _ => f.write_str(OTHER),
+        ClusterCommand::ResetTime(body) => write!(f, "reset time{}", operator(body.act)),
+        ClusterCommand::Propose(_) | ClusterCommand::WithdrawProposal(_) | ClusterCommand::AuditNote(_) => {
+            write!(f, "{}{}", command.kind().name(), operator(command.act().unwrap_or_default()))
+        }
     }
 }

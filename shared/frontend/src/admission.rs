@@ -14,7 +14,7 @@ use cluster::status::Overload;
 use std::fmt;
 use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
-use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
+use wire::{AttachmentBuffer, CommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
 
 /// One in this many places of the command window is reserved; see the module's documentation.
 const RESERVE_DIVISOR: u64 = 20;
@@ -274,16 +274,16 @@ impl CommandSender {
         self.send_with(now, |to, origin| frame::write(to, origin, body), out);
     }
 
-    /// Numbers and sends a command like [`CommandSender::send`], but for an `ExtraCommandBody`: one of the
+    /// Numbers and sends a command like [`CommandSender::send`], but for an `CommandBody`: one of the
     /// command kinds added in rules version 6 or later.
-    pub fn send_extra<B: ExtraCommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
-        self.send_encoded(now, B::KIND as u8, body.as_bytes(), out);
+    pub fn send_extra<B: CommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
+        self.send_encoded(now, B::KIND, body.as_bytes(), out);
     }
 
     /// Like [`CommandSender::send`], for an already encoded body of any kind.
     #[inline]
     pub fn send_encoded(&mut self, now: Nanos, kind: u8, body: &[u8], out: Out<'_>) {
-        self.send_with(now, |to, origin| frame::write_any(to, origin, kind, body), out);
+        self.send_with(now, |to, origin| frame::write_body(to, origin, kind, body), out);
     }
 
     #[inline]

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use wire::{AttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
+use wire::{ClusterAttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
 use zerocopy::IntoBytes;
 
 /// The interval between heartbeats to followers, the clients that subscribe to publications.
@@ -236,7 +236,7 @@ impl ServiceFrontend {
                     self.commands.attached.add_bytes(CALLER, &connection.caller);
                 }
                 if !payload.is_empty() {
-                    self.commands.attached.add_bytes(AttachmentKind::Payload, payload);
+                    self.commands.attached.add_bytes(ClusterAttachmentKind::Payload, payload);
                 }
                 self.commands.send_encoded(now, COMMAND_KIND, head.as_bytes(), out);
                 self.unanswered.push_back((self.commands.admission.numbered(), id));

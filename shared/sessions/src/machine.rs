@@ -21,8 +21,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::RulesVersion;
 use wire::event::EventMetadata;
 use wire::{
-    AttachmentBuffer, AttachmentKind, Command, Frame, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
-    Rules, SessionId,
+    AttachmentBuffer, ClusterAttachmentKind, ClusterCommand, Frame, MAX_FRAME_LEN, Nanos, Outbound, Position,
+    ReportSeq, Rules, SessionId,
 };
 
 /// The first byte of a snapshot of version 2. Version 1 begins with an integer in bincode's encoding, which
@@ -78,7 +78,7 @@ impl EventWriter {
             self.0.add_bytes(CALLER, recipient);
         }
         if !payload.is_empty() {
-            self.0.add_bytes(AttachmentKind::Payload, payload);
+            self.0.add_bytes(ClusterAttachmentKind::Payload, payload);
         }
         events.attach(self.0.get());
     }
@@ -270,11 +270,11 @@ impl<S: Service> ServiceMachine<S> {
         frame: &Frame<'_>,
         events: &mut EventSink,
     ) -> Result<(), Divergence> {
-        match frame.command() {
-            Ok(Command::GatewayOpen(_)) => {
+        match frame.cluster_command() {
+            Ok(ClusterCommand::GatewayOpen(_)) => {
                 self.runner.writer.respond(Route::of(frame), Head::new(Kind::Done, 0), &[], events);
             }
-            Ok(Command::RulesVersion(body)) => {
+            Ok(ClusterCommand::RulesVersion(body)) => {
                 let activated = self.runner.activate(body, events);
                 activated.map_err(|reason| Divergence::UnknownRules { at: frame.position(), reason })?;
             }

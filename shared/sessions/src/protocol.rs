@@ -3,10 +3,11 @@
 //! attachment.
 
 pub use lockstep_service_client::protocol::*;
+use wire::ClusterAttachmentKind;
 use wire::event::{CopyOf, EVENT_HEADER_LEN, EventHeader, EventMetadata};
 use wire::{
-    AttachmentKind, Attachments, Epoch, Event, Frame, FrameError, Incarnation, MAX_FRAME_LEN, NodeId,
-    ReportSeq, SessionId, Term,
+    Attachments, Epoch, Event, Frame, FrameError, Incarnation, MAX_FRAME_LEN, NodeId, ReportSeq, SessionId,
+    Term,
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 
@@ -21,7 +22,7 @@ pub(crate) const PUBLICATIONS_PER_SESSION: u64 = 1 << 31;
 
 /// The attachment with a caller's name: the authenticated sender of a command, or the only recipient of a
 /// publication.
-pub const CALLER: AttachmentKind = AttachmentKind::ActsFor;
+pub const CALLER: u8 = 0x9B;
 /// The framing overhead of an event's two attachments (the caller's name and the payload): a three-byte
 /// header for each, plus one trailer.
 const ATTACHMENT_OVERHEAD: usize = 2 * 3 + wire::attachment::TRAILER_LEN;
@@ -125,7 +126,7 @@ fn read<'a, B: TryFromBytes>(
         return Err(FrameError::UnknownKind { kind });
     }
     let body = B::try_read_from_bytes(body).map_err(|_| FrameError::Body { kind, have: body.len() })?;
-    Ok((body, attachments.get(AttachmentKind::Payload).unwrap_or_default()))
+    Ok((body, attachments.get(ClusterAttachmentKind::Payload).unwrap_or_default()))
 }
 
 /// Maps a publication number to the session id and report number under which loggers look it up.

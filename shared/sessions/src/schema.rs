@@ -4,7 +4,7 @@ use crate::Service;
 use crate::protocol::{self, COMMAND_KIND, Head, Kind};
 use cluster::Schema;
 use std::fmt;
-use wire::{CommandKind, Event, Frame, FrameError, Rules};
+use wire::{ClusterCommandKind, Event, Frame, FrameError, Rules};
 
 /// The schema of a service.
 #[must_use]
@@ -34,7 +34,7 @@ impl Schema for ServiceSchema {
     fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
         match frame.header().kind {
             COMMAND_KIND => protocol::read_command(frame).map(|_| true),
-            kind => Ok(kind == CommandKind::GatewayOpen as u8),
+            kind => Ok(kind == ClusterCommandKind::GatewayOpen as u8),
         }
     }
 
@@ -43,7 +43,7 @@ impl Schema for ServiceSchema {
     }
 
     fn describe_command(&self, to: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
-        match frame.any_command() {
+        match frame.cluster_command() {
             Ok(command) => {
                 cluster::text::cluster_command(to, &command)?;
                 write!(to, "{}", cluster::text::opening(frame.attachments()))

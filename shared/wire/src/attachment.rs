@@ -7,13 +7,11 @@
 //! code that is unaware of them keeps working.
 
 use crate::MAX_MESSAGE_LEN;
-#[cfg(feature = "exchange")]
-pub use crate::exchange::attachments::*;
 use crate::prelude::{ATTACHED_VERSION, Prelude};
 use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 
 /// The size of an attachment's header: a one-byte kind and a two-byte length.
-pub(crate) const HEAD_LEN: usize = 3;
+pub const HEAD_LEN: usize = 3;
 /// The size of the trailer that ends a message and holds the total length of its attachments.
 pub const TRAILER_LEN: usize = 2;
 /// A request's attachments are echoed in its events if their kind is below this value.
@@ -22,223 +20,35 @@ const FIRST_NOT_RETURNED: u8 = 0x80;
 /// fit after any event body.
 pub const MAX_RETURNED_LEN: usize = 4_096;
 
-/// The type tag of an attachment. Readers ignore kinds that they do not know.
+/// The kinds of attachments that the cluster itself uses. An application defines further kinds, and readers ignore
+/// those that they do not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 #[repr(u8)]
-pub enum AttachmentKind {
-    /// The cash [`Amount`] of an order that is sized by value.
-    Amount = 0x01,
-    /// Marks a sell order as a [`ShortSale`].
-    ShortSale = 0x02,
-    /// The FIX header fields that route reports back to the sender, as SOH-delimited `tag=value` pairs.
-    FixRoute = 0x03,
-    /// The fields to echo in FIX 4.2 execution reports, as SOH-delimited `tag=value` pairs.
-    Fix42Fields = 0x04,
-    /// The fields to echo in FIX 4.4 execution reports, as SOH-delimited `tag=value` pairs.
-    Fix44Fields = 0x05,
-    /// Marks a new order that failed gateway validation. Holds a
-    /// [`RejectReason`](crate::event::RejectReason), followed by the fields for the FIX report.
-    Refusal = 0x06,
-    /// Marks a placeholder request that a gateway sends only to record in the log that it has rejected some
-    /// FIX requests itself. The engine's response to the placeholder is not reported to the client.
-    RefusedRequests = 0x07,
-    /// [`QuoteId`](crate::quotes::QuoteId).
-    QuoteId = 0x08,
-    /// The full [strings](crate::strings) of ids and account names that do not fit in 20 bytes.
-    Strings = 0x09,
-    /// FIX rejections that a gateway sent without involving the engine. They are logged so that they can
-    /// still be resent after the client fails over to another gateway.
-    GatewayAnswers = 0x0A,
-    /// [`FirstHolding`](crate::holdings::FirstHolding).
-    FirstHolding = 0x0B,
-    /// [`IdempotentCancel`].
-    IdempotentCancel = 0x0C,
-    /// [`StopLoss`](crate::stops::StopLoss).
-    StopLoss = 0x0D,
-    /// [`Trail`](crate::stops::Trail).
-    Trail = 0x0E,
-    /// [`TrailedStop`](crate::stops::TrailedStop).
-    TrailedStop = 0x0F,
-    /// [`Continued`](crate::stops::Continued).
-    Continued = 0x10,
-    /// [`ReduceOnly`](crate::contracts::ReduceOnly).
-    ReduceOnly = 0x11,
-    /// [`NamedOrder`].
-    NamedOrder = 0x80,
-    /// [`CancelAfter`].
-    CancelAfter = 0x81,
-    /// [`PriceControls`].
-    PriceControls = 0x82,
-    /// [`Call`].
-    Call = 0x83,
-    /// [`LastPrice`].
-    LastPrice = 0x84,
-    /// [`Operations`](crate::batch::Operations) of a `LedgerBatch`.
-    Operations = 0x85,
-    /// The [`Leg`](crate::batch::Leg)s of an operation.
-    Legs = 0x86,
-    /// Opaque client metadata for an account or a transfer, echoed in the operation's first event.
-    Metadata = 0x87,
-    /// [`ValueDate`](crate::batch::ValueDate).
-    ValueDate = 0x88,
-    /// [`Reverses`](crate::batch::Reverses).
-    Reverses = 0x89,
-    /// [`Partner`](crate::batch::Partner).
-    Partner = 0x8A,
-    /// On a cross-cluster credit, describes the originating request in the source cluster. Echoed in the
-    /// operation's first event.
-    Carried = 0x8B,
-    /// [`Rebook`](crate::batch::Rebook).
-    Rebook = 0x8C,
-    /// [`Step`](crate::batch::Step).
-    Step = 0x8D,
-    /// [`Label`](crate::batch::Label).
-    Label = 0x8E,
-    /// [`Origin`](crate::batch::Origin).
-    Origin = 0x8F,
-    /// The request that led to a cross-cluster transfer, encoded as one batch operation. It accompanies an
-    /// [`Origin`](crate::batch::Origin). If the source cluster loses that request, a repair can book it again
-    /// from this copy. Omitted if the request cannot be booked again on its own.
-    Original = 0x90,
-    /// The kind and body of the operation that caused an `AccountStatusChanged` or, since rules version 7, an
-    /// `UnknownHold` rejection. See [`Action::of_event`](crate::batch::Action::of_event).
-    Change = 0x91,
-    /// This cluster's [`HistoryId`](crate::batch::HistoryId), attached to the events of an operation that has
-    /// a `Partner` attachment.
-    HistoryId = 0x92,
-    /// [`NamedAccount`](crate::batch::NamedAccount).
-    NamedAccount = 0x93,
-    /// [`MovementId`](crate::batch::MovementId).
-    MovementId = 0x94,
-    /// [`LedgerRights`](crate::batch::LedgerRights).
-    LedgerRights = 0x95,
-    /// The [`QuoteEntry`](crate::quotes::QuoteEntry)s of a `MassQuote`.
-    QuoteEntries = 0x96,
-    /// [`QuoteAnswer`](crate::quotes::QuoteAnswer).
-    QuoteAnswer = 0x97,
-    /// The [`RejectedEntry`](crate::quotes::RejectedEntry)s in the answer to a `MassQuote`.
-    RejectedEntries = 0x98,
-    /// [`Requoted`](crate::quotes::Requoted).
-    Requoted = 0x99,
-    /// [`Agent`](crate::keys::Agent).
-    Agent = 0x9A,
-    /// [`ActsFor`](crate::keys::ActsFor).
-    ActsFor = 0x9B,
-    /// [`ApiKey`](crate::keys::ApiKey).
-    ApiKey = 0x9C,
-    /// [`Trusted`](crate::keys::Trusted).
-    Trusted = 0x9D,
-    /// [`LogonToken`](crate::keys::LogonToken).
-    LogonToken = 0x9E,
-    /// [`OwnSwitch`].
-    OwnSwitch = 0x9F,
-    /// [`Renumber`].
-    Renumber = 0xA0,
-    /// [`KillSwitch`].
-    KillSwitch = 0xA1,
-    /// [`BaseAsset`](crate::market::BaseAsset).
-    BaseAsset = 0xA2,
-    /// An instrument's [`TickBand`](crate::market::TickBand)s.
-    TickTable = 0xA3,
-    /// An instrument's [`Fees`](crate::market::Fees) for each tier, starting at tier 0.
-    FeeSchedule = 0xA4,
-    /// [`Lot`](crate::market::Lot).
-    Lot = 0xA5,
-    /// [`Delisted`](crate::market::Delisted).
-    Delisted = 0xA6,
-    /// [`PriceGrid`](crate::market::PriceGrid).
-    PriceGrid = 0xA7,
-    /// [`FeeTier`](crate::market::FeeTier).
-    FeeTier = 0xA8,
-    /// [`HouseFees`](crate::market::HouseFees).
-    HouseFees = 0xA9,
-    /// [`Balances`](crate::market::Balances).
-    Balances = 0xAA,
-    /// [`SessionLogin`](crate::customers::SessionLogin).
-    SessionLogin = 0xAB,
-    /// [`Receipt`](crate::customers::Receipt).
+pub enum ClusterAttachmentKind {
+    /// [`Receipt`](crate::operators::Receipt).
     Receipt = 0xAC,
-    /// [`Custodian`](crate::batch::Custodian).
-    Custodian = 0xAD,
-    /// [`CompactEvents`](crate::batch::CompactEvents).
-    CompactEvents = 0xAE,
-    /// The [transfers](crate::event::compact::CompactTransfers) of a compact event.
-    Transfers = 0xAF,
-    /// The kind and body of an executed command that has no event kind of its own. Decoded by `Event::extra`.
-    Executed = 0xB0,
     /// On a `Propose` command, the operator's signed instruction that awaits approval. It is encoded like the
     /// files that the console's `--hand-over` option writes.
     Instruction = 0xB1,
     /// [`Approval`](crate::operators::Approval).
     Approval = 0xB2,
-    /// [`FirstFree`](crate::operators::FirstFree).
-    FirstFree = 0xB3,
-    /// [`MinimumValue`](crate::market::MinimumValue).
-    MinimumValue = 0xB4,
-    /// [`UnlessDebt`](crate::operators::UnlessDebt).
-    UnlessDebt = 0xB5,
-    /// The [`Debt`](crate::operators::Debt)s of a bust or correction.
-    Debts = 0xB6,
-    /// The [`RecalledId`](crate::batch::RecalledId)s of a `RecallIds`.
-    RecalledIds = 0xB7,
-    /// [`InOrder`](crate::batch::InOrder).
-    InOrder = 0xB8,
-    /// The client's reference string for a ledger operation. The operation's body holds only a 16-byte
-    /// [hash](crate::batch::reference_of) of it. Echoed in the operation's events.
-    Reference = 0xB9,
-    /// [`UnfundedBuys`].
-    UnfundedBuys = 0xBA,
-    /// [`QuantityProtection`](crate::quotes::QuantityProtection).
-    QuantityProtection = 0xBB,
-    /// [`PullAtHalt`](crate::quotes::PullAtHalt).
-    PullAtHalt = 0xBC,
-    /// [`PullOnDisconnect`](crate::quotes::PullOnDisconnect).
-    PullOnDisconnect = 0xBD,
-    /// [`PullCause`](crate::quotes::PullCause).
-    PullCause = 0xBE,
-    /// [`NextHolding`](crate::holdings::NextHolding).
-    NextHolding = 0xBF,
-    /// The [`CashHolding`](crate::holdings::CashHolding)s of an account.
-    CashHoldings = 0xC0,
-    /// The [`ShareHolding`](crate::holdings::ShareHolding)s of an account.
-    ShareHoldings = 0xC1,
-    /// The payload of a custom service's request, reply or publication. The exchange does not use this kind.
+    /// The payload of a custom service's request, reply or publication.
     Payload = 0xC2,
-    /// [`KeepHalts`](crate::operators::KeepHalts).
-    KeepHalts = 0xC3,
-    /// [`FirstAttempt`].
-    FirstAttempt = 0xC4,
-    /// [`Echo`](crate::operators::Echo).
-    Echo = 0xC5,
-    /// [`KeepPhases`].
-    KeepPhases = 0xC6,
-    /// [`ConfirmedReport`].
-    ConfirmedReport = 0xC7,
-    /// [`EndOfSlice`].
-    EndOfSlice = 0xC8,
-    /// [`TooOld`].
-    TooOld = 0xC9,
-    /// The [`MovedStop`](crate::stops::MovedStop)s of a bust or correction.
-    MovedStops = 0xCA,
-    /// [`Contract`](crate::contracts::Contract).
-    Contract = 0xCB,
-    /// A contract's [description](crate::contracts::description).
-    Description = 0xCC,
-    /// [`PositionChange`](crate::contracts::PositionChange).
-    PositionChange = 0xCD,
-    /// [`PositionShrank`](crate::contracts::PositionShrank).
-    PositionShrank = 0xCE,
-    /// The [`ContractHolding`](crate::contracts::ContractHolding)s of an account.
-    ContractHoldings = 0xCF,
     /// [`OpenCluster`](crate::operators::OpenCluster).
     OpenCluster = 0xD0,
+}
+
+impl From<ClusterAttachmentKind> for u8 {
+    #[inline]
+    fn from(kind: ClusterAttachmentKind) -> Self {
+        kind as Self
+    }
 }
 
 /// An attachment with a fixed layout.
 pub trait Attachment: TryFromBytes + IntoBytes + Immutable {
     /// The tag that identifies this attachment type on the wire.
-    const KIND: AttachmentKind;
+    const KIND: u8;
 }
 
 /// A validated, zero-copy view of a message's attachments, which are in strictly ascending order of kind.
@@ -312,13 +122,14 @@ impl<'a> Attachments<'a> {
     /// Returns the raw value of the attachment of the given kind, if present.
     #[inline]
     #[must_use]
-    pub fn get(self, kind: AttachmentKind) -> Option<&'a [u8]> {
-        self.iter().find(|(found, _)| *found == kind as u8).map(|(_, value)| value)
+    pub fn get(self, kind: impl Into<u8>) -> Option<&'a [u8]> {
+        let kind = kind.into();
+        self.iter().find(|(found, _)| *found == kind).map(|(_, value)| value)
     }
 
     /// Reads an attachment as a slice of `T`. The slice is empty if the attachment is missing or malformed.
     #[must_use]
-    pub fn list<T: FromBytes + Immutable>(self, kind: AttachmentKind) -> &'a [T] {
+    pub fn list<T: FromBytes + Immutable>(self, kind: impl Into<u8>) -> &'a [T] {
         self.get(kind).and_then(|bytes| <[T]>::ref_from_bytes(bytes).ok()).unwrap_or_default()
     }
 
@@ -398,10 +209,17 @@ impl AttachmentBuffer {
         self.0.extend_from_slice(attachments.0);
     }
 
+    /// Where the attachment of the given kind begins, or would be inserted.
+    #[inline]
+    fn offset_of(&self, kind: u8) -> usize {
+        let lower = self.get().iter().take_while(|(found, _)| *found < kind);
+        lower.map(|(_, value)| HEAD_LEN + value.len()).sum()
+    }
+
     /// Removes the attachment of the given kind, if there is one.
-    pub fn remove(&mut self, kind: AttachmentKind) {
-        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
-        let at: usize = lower.map(|(_, value)| HEAD_LEN + value.len()).sum();
+    pub fn remove(&mut self, kind: impl Into<u8>) {
+        let kind = kind.into();
+        let at = self.offset_of(kind);
         if let Some(len) = self.get().get(kind).map(<[u8]>::len) {
             self.0.drain(at..at + HEAD_LEN + len);
         }
@@ -419,27 +237,30 @@ impl AttachmentBuffer {
         }
     }
 
-    pub(crate) fn get_mut(&mut self, kind: AttachmentKind) -> Option<&mut [u8]> {
-        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
-        let at = lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>() + HEAD_LEN;
+    /// The value of the attachment of the given kind, for changing it in place.
+    pub fn get_mut(&mut self, kind: impl Into<u8>) -> Option<&mut [u8]> {
+        let kind = kind.into();
+        let at = self.offset_of(kind) + HEAD_LEN;
         let len = self.get().get(kind)?.len();
         Some(&mut self.0[at..][..len])
     }
 
     /// Adds a raw attachment, unless `value` is empty. The kind must not already be present.
-    pub fn add_bytes(&mut self, kind: AttachmentKind, value: &[u8]) {
+    pub fn add_bytes(&mut self, kind: impl Into<u8>, value: &[u8]) {
         self.add_with(kind, |to| to.extend_from_slice(value));
     }
 
     /// Appends `parts` to the attachment of the given kind, creating it if needed. The value must stay below
     /// 64 KiB.
-    #[cfg(feature = "exchange")]
-    pub(crate) fn extend(&mut self, kind: AttachmentKind, parts: &[&[u8]]) {
-        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
-        let at: usize = lower.map(|(_, value)| HEAD_LEN + value.len()).sum();
+    ///
+    /// # Panics
+    /// If the value gets more than 65,535 bytes.
+    pub fn extend(&mut self, kind: impl Into<u8>, parts: &[&[u8]]) {
+        let kind = kind.into();
+        let at = self.offset_of(kind);
         let before = self.get().get(kind).map(<[u8]>::len);
         if before.is_none() {
-            self.0.splice(at..at, [kind as u8, 0, 0]);
+            self.0.splice(at..at, [kind, 0, 0]);
         }
         let (end, len) = (at + HEAD_LEN + before.unwrap_or(0), self.0.len());
         self.0.splice(end..end, parts.iter().copied().flatten().copied());
@@ -453,11 +274,11 @@ impl AttachmentBuffer {
     ///
     /// # Panics
     /// If the value has more than 65,535 bytes.
-    pub fn add_with(&mut self, kind: AttachmentKind, write: impl FnOnce(&mut Vec<u8>)) {
-        debug_assert!(self.get().get(kind).is_none(), "{kind:?} is attached once");
-        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
-        let (at, end) = (lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>(), self.0.len());
-        self.0.extend_from_slice(&[kind as u8, 0, 0]);
+    pub fn add_with(&mut self, kind: impl Into<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+        let kind = kind.into();
+        debug_assert!(self.get().get(kind).is_none(), "kind {kind:#04x} is attached once");
+        let (at, end) = (self.offset_of(kind), self.0.len());
+        self.0.extend_from_slice(&[kind, 0, 0]);
         write(&mut self.0);
         let length = self.0.len() - end - HEAD_LEN;
         if length == 0 {

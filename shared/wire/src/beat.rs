@@ -86,10 +86,6 @@ impl EngineHeartbeat {
     }
 }
 
-/// The former name of [`EngineHeartbeat`].
-#[deprecated(note = "renamed to `EngineHeartbeat`")]
-pub type Beat = EngineHeartbeat;
-
 #[cfg(test)]
 mod tests {
     use super::*;

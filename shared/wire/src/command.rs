@@ -1,21 +1,17 @@
-//! Command bodies: the inputs to the replicated state machine.
+//! The cluster's own commands, which every application's log contains.
 //!
-//! Each body has a fixed, packed layout, so it can be validated and read without copying. The kind byte tells
-//! who sends a command: 0x01-0x0F come from the sequencer itself, 0x10-0x3F from gateways, and 0x40-0x5F and
-//! 0x70-0x7F from operators. Commands added since rules version 6 are in [`crate::extra`].
+//! Each body has a fixed, packed layout, so it can be validated and read without copying. An application defines
+//! further commands in a [table](crate::bodies) of its own. The kind byte tells who sends a command: 0x01-0x0F come
+//! from the sequencer itself, 0x10-0x3F from gateways, and 0x40-0x7F from operators.
 
-use crate::bodies::{bodies, choice};
-#[cfg(feature = "exchange")]
-pub use crate::exchange::commands::*;
-pub use crate::operators::OperatorAction;
-#[cfg(feature = "exchange")]
-use crate::{
-    AccountId, AccountName, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos,
-    ParticipantId, ParticipantName, Price, Qty, ReportSeq, SessionId, TradeId,
-};
-use crate::{Chain, Epoch, FrameError, Incarnation, NodeId, Rules, Seq};
+use crate::operators::{ClusterRequest, OperatorAction};
+use crate::{Chain, Epoch, Incarnation, Nanos, NodeId, ReasonText, Rules, Seq, bodies, choice};
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// The kind byte of an application's command that ends an accounting period, such as a trading day. Engines write a
+/// snapshot after it, so that each period can be replayed on its own.
+pub const END_OF_PERIOD_KIND: u8 = 0x50;
 
 /// The maximum number of loggers in one epoch.
 pub const MAX_LOGGERS: usize = 7;
@@ -102,7 +98,7 @@ pub enum SnapshotReason {
 /// A fixed-layout body that a command frame can carry.
 pub trait CommandBody: IntoBytes + Immutable {
     /// The kind byte that identifies this body type on the wire.
-    const KIND: CommandKind;
+    const KIND: u8;
 }
 
 /// One voting logger of an epoch.
@@ -121,11 +117,13 @@ pub struct LoggerMember {
 }
 
 bodies! {
-    /// The kind byte of every command.
-    kinds CommandKind;
-    /// A command, read in place.
-    views Command;
+    /// The kind byte of one of the cluster's commands.
+    kinds ClusterCommandKind;
+    /// One of the cluster's commands, read in place.
+    views ClusterCommand;
     carried by CommandBody;
+    trimmed by |_, body| body;
+    including {}
 
     /// The first frame of an epoch: its sequencer, its voting loggers, and the history that it continues.
     0x01 EpochStart {
@@ -154,7 +152,7 @@ bodies! {
         /// If this frame closes the cluster, the first byte holds the reason. The others are zero.
         reserved: [u8; 6],
     }
-    /// Advances the exchange's time while there are no other commands.
+    /// Advances the log's time while there are no other commands.
     0x02 Tick {}
     /// Activates a version of the engine's rules.
     0x03 RulesVersion {
@@ -209,616 +207,67 @@ bodies! {
         /// Reserved; written as zero.
         reserved: [u8; 4],
     }
-    /// A client logs on.
-    0x11 SessionLogon for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's Logon.
-        client_seq: u32,
-        /// Whether both FIX sequence numbers are reset to 1.
-        reset: ResetSeqNums,
-        /// Whether the gateway asks the engine to send it the session's stored FIX sequence numbers.
-        numbers: SequenceNumberRequest,
-        /// What happens to the session's open orders when the client disconnects.
-        cancel: CancelOnDisconnect,
-    }
-    /// A client has disconnected. The gateway first sends a [`SessionMark`], which records how far it got in
-    /// sending reports to the client.
-    0x12 SessionLogout for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// MsgSeqNum (34) that the gateway expects next from the client.
-        client_seq: u32,
-        /// The reason.
-        reason: LogoutReason,
-        /// Reserved; written as zero.
-        reserved: [u8; 7],
-    }
-    /// A delivery watermark: records how far a gateway has got in sending to a session's client, so that the
-    /// next gateway can resume from there. Produces no event.
-    0x13 SessionMark for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// The report number of the last event that the gateway has handled for this session, either by
-        /// sending it to the client or by skipping it because it needs no report.
-        told: ReportSeq,
-        /// MsgSeqNum (34) of the last message to the client; 0 if there was none.
-        numbered: u64,
-    }
-    /// Performs the daily reset of a client's FIX sequence numbers, unless they have already been reset since
-    /// the start of the current FIX session day. The gateway follows it with a `SessionLogon` that does not
-    /// request a reset. Since rules version 2.
-    0x14 BeginNumbers for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's Logon.
-        client_seq: u32,
-        /// When the current FIX session day (the period between daily resets) began; 0 means the start of the
-        /// exchange's trading day.
-        since: Nanos,
-    }
-    /// A new order (FIX 35=D).
-    0x20 NewOrder for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The order.
-        terms: Terms,
-        /// Its client order id.
-        cl_ord_id: ClOrdId,
-        /// The account to trade for.
-        account: AccountId,
-    }
-    /// Cancel an open order (FIX 35=F).
-    0x21 CancelOrder for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The instrument given in the client's request.
-        instrument: InstrumentId,
-        /// The side given in the client's request.
-        side: Side,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// Client order id of this request.
-        cl_ord_id: ClOrdId,
-        /// Client order id of the order.
-        orig_cl_ord_id: ClOrdId,
-    }
-    /// Change an open order (FIX 35=G).
-    0x22 ReplaceOrder for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The new terms; `qty` is the new total, including what is already filled (FIX 38).
-        terms: Terms,
-        /// The new client order id of the order.
-        cl_ord_id: ClOrdId,
-        /// The current client order id of the order.
-        orig_cl_ord_id: ClOrdId,
-    }
-    /// Cancel many orders of the session at once (FIX 35=q).
-    0x23 MassCancel for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// Selects which of the session's orders the request covers.
-        scope: MassScope,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The instrument to select when `scope` is `Instrument`.
-        instrument: InstrumentId,
-        /// The account to select when `scope` is `Account`.
-        account: AccountId,
-        /// Client order id of this request.
-        cl_ord_id: ClOrdId,
-    }
-    /// Requests the status of an order (FIX 35=H).
-    0x24 StatusRequest for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The instrument in the request, or [`InstrumentId::ALL`] if the client gave none or one that is not
-        /// traded here.
-        instrument: InstrumentId,
-        /// The side given in the client's request.
-        side: Side,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// Identifies the order by its current ClOrdID, an earlier one, or the ClOrdID of a cancel or replace
-        /// request for it.
-        cl_ord_id: ClOrdId,
-        /// Id of this request (FIX 790); empty if there is none.
-        request: ClOrdId,
-    }
-    /// Requests the status of all open orders of the session, or of some of them (FIX 35=AF).
-    0x25 MassStatusRequest for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// Selects which of the session's orders the request covers.
-        scope: MassScope,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The instrument to select when `scope` is `Instrument`.
-        instrument: InstrumentId,
-        /// The account to select when `scope` is `Account`.
-        account: AccountId,
-        /// Id of this request (FIX 584).
-        request: ClOrdId,
-    }
-    /// Opens a ledger account for the session's participant. Since rules version 3.
-    0x30 OpenAccount for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The new account's name, unique in the exchange.
-        name: AccountName,
-        /// Id of this request.
-        request: ClOrdId,
-    }
-    /// Transfers money between two accounts, or reserves it with a hold. Since rules version 3.
-    0x31 TransferMoney for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The transfer's idempotency key, unique among the participant's ledger requests.
-        id: ClOrdId,
-        /// The account to debit. It must belong to the session's participant.
-        debit: AccountName,
-        /// The account to credit (the payee).
-        credit: AccountName,
-        /// The amount, above zero.
-        amount: Money,
-        /// Its currency.
-        currency: CurrencyId,
-        /// A client-defined code, echoed in events.
-        code: u16,
-        /// Whether to transfer immediately or place a hold.
-        mode: TransferMode,
-        /// Whether a partial amount may be transferred if funds are insufficient.
-        rule: AmountRule,
-        /// Reserved; written as zero.
-        reserved: [u8; 2],
-        /// Seconds after which a hold expires; 0 for never.
-        timeout: u32,
-        /// An opaque client reference, echoed in events.
-        reference: [u8; 16],
-    }
-    /// Posts or voids a hold. Since rules version 3.
-    0x32 ResolveHold for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The idempotency key, unique among the participant's ledger requests.
-        id: ClOrdId,
-        /// The id of the transfer that placed the hold.
-        hold: ClOrdId,
-        /// The amount to post, or 0 for the full hold. Must be 0 when voiding.
-        amount: Money,
-        /// Whether the hold is posted or voided.
-        action: HoldAction,
-        /// Reserved; written as zero.
-        reserved: [u8; 7],
-    }
-    /// An atomic multi-leg transfer whose amounts sum to zero. Since rules version 3.
-    0x33 TransferLegs for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The transfer's idempotency key, unique among the participant's ledger requests.
-        id: ClOrdId,
-        /// The currency.
-        currency: CurrencyId,
-        /// Number of accounts, 2 to [`MAX_LEGS`].
-        count: u8,
-        /// Reserved; written as zero.
-        reserved: u8,
-        /// The account of each leg, without duplicates. Debited accounts must belong to the session's
-        /// participant.
-        accounts: [AccountName; MAX_LEGS],
-        /// The amount of every leg but the last, in the currency's smallest unit: positive credits, negative
-        /// debits. The last leg's amount is whatever makes the sum zero. Omitting it leaves space in the
-        /// frame for the result of the gateway's duplicate check.
-        amounts: [i64; MAX_LEGS - 1],
-    }
-    /// Starts a cross-cluster transfer. The money stays reserved until the transfer is posted or voided by
-    /// the owner of `via`, the local transit account that represents the destination cluster. Since rules
-    /// version 4.
-    0x34 SendMoney for "exchange" {
-        /// The client session that sent the request.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The transfer's idempotency key, unique among the participant's ledger requests.
-        id: ClOrdId,
-        /// The account to debit. It must belong to the session's participant.
-        debit: AccountName,
-        /// The local transit account, which represents the destination cluster and is credited on posting.
-        via: AccountName,
-        /// The account to credit in the destination cluster.
-        credit: AccountName,
-        /// The amount, above zero.
-        amount: Money,
-        /// Its currency.
-        currency: CurrencyId,
-        /// A client-defined code, echoed in events.
-        code: u16,
-        /// Reserved; written as zero.
-        reserved: [u8; 4],
-        /// An opaque client reference, echoed in events.
-        reference: [u8; 16],
-    }
-    /// Posts or voids a cross-cluster transfer, according to the destination cluster's response. Since rules
-    /// version 4.
-    0x35 ResolveSent for "exchange" {
-        /// The sending session. Its participant must own the destination cluster's transit account.
-        session: SessionId,
-        /// MsgSeqNum (34) of the client's message.
-        client_seq: u32,
-        /// The idempotency key, unique among the participant's ledger requests.
-        id: ClOrdId,
-        /// The participant that has sent the money.
-        participant: ParticipantId,
-        /// The id of the cross-cluster transfer to resolve.
-        sent: ClOrdId,
-        /// Whether the money is posted or voided.
-        action: HoldAction,
-        /// The destination cluster's [`crate::event::RejectReason`]; 0 if it did not reject the transfer or
-        /// the reason is unknown.
-        reason: u8,
-        /// Reserved; written as zero.
-        reserved: [u8; 2],
-    }
-    /// Defines an instrument.
-    0x40 DefineInstrument for "exchange" {
-        /// The instrument's definition.
-        terms: InstrumentTerms,
-    }
-    /// Changes the trading phase of an instrument, or of all.
-    0x41 SetPhase for "exchange" {
-        /// The instrument; [`InstrumentId::ALL`] for all.
-        instrument: InstrumentId,
-        /// The new phase.
-        phase: Phase,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
+    /// Rewinds log time to the current time after a faulty clock pushed it into the future. This is the only
+    /// frame whose timestamp may precede the previous frame's. Produces no event.
+    0x59 ResetTime since 6 {
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Changes the price bands, collar and reference price of an instrument.
-    0x42 SetBands for "exchange" {
-        /// The instrument.
-        instrument: InstrumentId,
-        /// Reserved; written as zero.
-        reserved: [u8; 4],
-        /// The new values.
-        bands: Bands,
+    /// Records in the log an operator's signed instruction (attached) that needs a second operator's
+    /// approval. Once approved, the command in the instruction is logged with an
+    /// [`Approval`](crate::operators::Approval).
+    ///
+    /// Its event carries a copy of the command in an `Executed` attachment.
+    0x75 Propose since 7 {
+        /// The id of the instruction.
+        id: u64,
+        /// When the proposal expires.
+        until: Nanos,
+        /// The kind byte of the proposed command.
+        proposed: u8,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Changes the lead market maker of an instrument.
-    0x43 SetLead for "exchange" {
-        /// The instrument.
-        instrument: InstrumentId,
-        /// The new lead market maker.
-        lead: LeadMarketMaker,
+    /// Withdraws a proposal: its command is rejected if it is approved later.
+    0x76 WithdrawProposal since 7 {
+        /// The id of the instruction.
+        id: u64,
+        /// The kind byte of the proposed command, which determines who may withdraw the proposal.
+        proposed: u8,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Defines a currency.
-    0x44 DefineCurrency for "exchange" {
-        /// The currency's numeric id.
-        currency: CurrencyId,
-        /// The number of decimal places in the currency's amounts.
-        decimals: u8,
-        /// Reserved; written as zero.
-        reserved: [u8; 5],
-        /// The currency code, such as `USD`.
-        code: CurrencyCode,
-    }
-    /// Defines a participant.
-    0x45 DefineParticipant for "exchange" {
-        /// The participant's numeric id.
-        participant: ParticipantId,
-        /// Reserved; written as zero.
-        reserved: [u8; 4],
-        /// Its name.
-        name: ParticipantName,
-    }
-    /// Defines an account of a participant.
-    0x46 DefineAccount for "exchange" {
-        /// The account's numeric id.
-        account: AccountId,
-        /// The owning participant.
-        participant: ParticipantId,
-    }
-    /// Assigns a session to a participant.
-    0x47 AssignSession for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// The owning participant.
-        participant: ParticipantId,
-    }
-    /// Deposits or withdraws money.
-    0x48 MoveMoney for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// The currency.
-        currency: CurrencyId,
-        /// Deposit or withdrawal.
-        direction: Transfer,
-        /// Reserved; written as zero.
-        reserved: u8,
-        /// The amount, above zero.
-        amount: Money,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Deposits or withdraws shares.
-    0x49 MoveShares for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// The instrument.
-        instrument: InstrumentId,
-        /// Deposit or withdrawal.
-        direction: Transfer,
-        /// Reserved; written as zero.
-        reserved: [u8; 7],
-        /// The quantity, above zero.
-        qty: Qty,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Changes the risk limits of an account.
-    0x4A SetLimits for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without specific
-        /// limits.
-        instrument: InstrumentId,
-        /// The new values.
-        limits: RiskLimits,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Stops or allows the trading of a participant (kill switch).
-    0x4B SetTrading for "exchange" {
-        /// The participant.
-        participant: ParticipantId,
-        /// Whether the participant may trade.
-        trading: Trading,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Busts a trade.
-    0x4C BustTrade for "exchange" {
-        /// The trade.
-        trade: TradeId,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Corrects a trade.
-    0x4D CorrectTrade for "exchange" {
-        /// The trade.
-        trade: TradeId,
-        /// The corrected price.
-        price: Price,
-        /// The corrected quantity.
-        qty: Qty,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Cancels an order on behalf of its owner.
-    0x4E CancelFor for "exchange" {
-        /// The session of the order's owner.
-        session: SessionId,
-        /// Client order id of the order.
-        cl_ord_id: ClOrdId,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Cancels many orders on behalf of their owners.
-    0x4F MassCancelFor for "exchange" {
-        /// Selects which orders to cancel.
-        scope: MassScope,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The id of the session, account, instrument or participant that `scope` selects; 0 if the scope
-        /// needs none.
-        subject: u32,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Ends the trading day: day volumes restart, and the client order ids of finished orders may be used
-    /// again.
-    0x50 EndDay for "exchange" {
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Changes the verification status (KYC) of a participant.
-    0x51 SetVerification for "exchange" {
-        /// The participant.
-        participant: ParticipantId,
-        /// The new status.
-        verification: Verification,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Changes the trading permission of an account.
-    0x52 SetPermission for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without a
-        /// specific permission.
-        instrument: InstrumentId,
-        /// The new permission.
-        permission: Permission,
-        /// Reserved; written as zero.
-        reserved: [u8; 7],
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Starts or ends drop copies: a session receives the execution reports of others.
-    0x53 SetDropCopy for "exchange" {
-        /// The session that receives the drop copies.
-        session: SessionId,
-        /// Whether `subject` is a session, an account or a participant.
-        scope: MassScope,
-        /// Whether copies are sent.
-        copies: DropCopy,
-        /// Reserved; written as zero.
-        reserved: [u8; 2],
-        /// The id of the session, account or participant whose execution reports are copied.
-        subject: u32,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Resets both FIX sequence numbers of a session to 1, and logs the client out. Since rules version 2.
-    0x54 ResetSession for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Changes the CompID of a session. Since rules version 2.
-    0x55 NameSession for "exchange" {
-        /// The session.
-        session: SessionId,
-        /// The CompID (FIX 49); empty to remove it.
-        comp_id: CompId,
-    }
-    /// Changes whether an account may send, receive and overdraw. Since rules version 3.
-    0x56 SetAccountStatus for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// Its new status.
-        status: AccountStatus,
-        /// Whether transfers may overdraw the account.
-        overdraft: Overdraft,
-        /// Reserved; written as zero.
-        reserved: [u8; 2],
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Raises one of the engines' capacity limits. Since rules version 4.
-    0x57 RaiseLimit for "exchange" {
-        /// The limit.
-        limit: EngineLimit,
-        /// Reserved; written as zero.
-        reserved: [u8; 3],
-        /// The new limit, which must exceed the current one.
-        value: u32,
-        /// The operator who issued the command, and the reason they gave.
-        act: OperatorAction,
-    }
-    /// Moves a ledger account to another cluster. Its money is sent there by cross-cluster transfers. If the
-    /// destination returns any of that money, repeating the command sends it again. Since rules version 5.
-    0x58 MoveAccount for "exchange" {
-        /// The account.
-        account: AccountId,
-        /// The local transit account that represents the destination cluster.
-        via: AccountName,
-        /// The operator who issued the command, and the reason they gave.
+    /// Adds to the audit trail an operator's instruction that the supervisors carried out without the engine,
+    /// such as draining a node. Only supervisors issue this command, and it changes no state.
+    0x7F AuditNote since 8 {
+        /// What the operator requested.
+        request: ClusterRequest,
+        /// What `request` applies to, as text: the node's name, the sequence number of the quarantined
+        /// command, or the last epoch before a recovery. For a changed operator, it is the name, a blank, and
+        /// the permissions as a decimal number with one bit for each.
+        subject: ReasonText,
+        /// When the supervisors accepted the instruction. This can be well before the frame's timestamp,
+        /// because the note cannot be logged while there is no leading sequencer.
+        accepted: Nanos,
+        /// The operator who issued the instruction, and the reason they gave.
         act: OperatorAction,
     }
 }
 
-impl CommandKind {
-    /// The rules version that introduced this command. Engines reject it while an earlier version is active,
-    /// and releases that predate it cannot decode it.
+impl AuditNote {
+    /// The first rules version under which the log can hold this note.
     #[must_use]
-    pub const fn since(self) -> Rules {
-        match self {
-            #[cfg(feature = "exchange")]
-            Self::BeginNumbers | Self::ResetSession | Self::NameSession => Rules(2),
-            #[cfg(feature = "exchange")]
-            Self::OpenAccount
-            | Self::TransferMoney
-            | Self::ResolveHold
-            | Self::TransferLegs
-            | Self::SetAccountStatus => Rules(3),
-            #[cfg(feature = "exchange")]
-            Self::SendMoney | Self::ResolveSent | Self::RaiseLimit => Rules(4),
-            #[cfg(feature = "exchange")]
-            Self::MoveAccount => Rules(5),
-            _ => Rules(1),
-        }
-    }
-
-    /// Whether a gateway may send this command.
-    #[must_use]
-    pub const fn from_gateway(self) -> bool {
-        (self as u8) >= 0x10 && (self as u8) < 0x40
-    }
-
-    /// Whether an operator may issue this command.
-    #[must_use]
-    pub const fn from_operator(self) -> bool {
-        (self as u8) >= 0x40 || matches!(self, Self::RulesVersion)
-    }
-
-    /// Whether engines write a snapshot after this command.
-    #[must_use]
-    pub const fn takes_snapshot(self) -> bool {
-        match self {
-            Self::Snapshot => true,
-            #[cfg(feature = "exchange")]
-            Self::EndDay => true,
-            _ => false,
+    pub const fn since(&self) -> Rules {
+        match self.request {
+            ClusterRequest::SetOperator | ClusterRequest::RemoveOperator => Rules(9),
+            _ => ClusterCommandKind::AuditNote.since(),
         }
     }
 }
 
-impl Command<'_> {
-    /// The operator and the reason, if the command has them.
-    #[must_use]
-    pub const fn act(&self) -> Option<OperatorAction> {
-        Some(match self {
-            Self::Quarantine(body) => body.act,
-            #[cfg(feature = "exchange")]
-            Self::SetPhase(SetPhase { act, .. })
-            | Self::SetBands(SetBands { act, .. })
-            | Self::SetLead(SetLead { act, .. })
-            | Self::MoveMoney(MoveMoney { act, .. })
-            | Self::MoveShares(MoveShares { act, .. })
-            | Self::SetLimits(SetLimits { act, .. })
-            | Self::SetTrading(SetTrading { act, .. })
-            | Self::BustTrade(BustTrade { act, .. })
-            | Self::CorrectTrade(CorrectTrade { act, .. })
-            | Self::CancelFor(CancelFor { act, .. })
-            | Self::MassCancelFor(MassCancelFor { act, .. })
-            | Self::EndDay(EndDay { act, .. })
-            | Self::SetVerification(SetVerification { act, .. })
-            | Self::SetPermission(SetPermission { act, .. })
-            | Self::SetDropCopy(SetDropCopy { act, .. })
-            | Self::ResetSession(ResetSession { act, .. })
-            | Self::SetAccountStatus(SetAccountStatus { act, .. })
-            | Self::RaiseLimit(RaiseLimit { act, .. })
-            | Self::MoveAccount(MoveAccount { act, .. }) => *act,
-            _ => return None,
-        })
-    }
+/// Whether engines write a snapshot after a command of this kind.
+#[inline]
+#[must_use]
+pub const fn takes_snapshot(kind: u8) -> bool {
+    kind == Snapshot::KIND || kind == END_OF_PERIOD_KIND
 }
-
-/// The former name of [`CommitStart`].
-#[deprecated(note = "renamed to `CommitStart`")]
-pub type Opening = CommitStart;
-
-/// The former name of [`AdoptedHistory`].
-#[deprecated(note = "renamed to `AdoptedHistory`")]
-pub type Adopted = AdoptedHistory;

@@ -7,19 +7,12 @@
 //! An event is written first and finalised later: [`set_publisher`] fills in the engine-specific fields and
 //! the checksum. Digests cover only the deterministic [`content`].
 
-#[cfg(feature = "exchange")]
-pub mod compact;
-#[cfg(feature = "exchange")]
-mod table;
-
-#[cfg(feature = "exchange")]
-pub use {crate::exchange::events::*, table::*};
-
-use crate::prelude::{self, Prelude};
+use crate::prelude::{self, Prelude, VERSION};
 use crate::{
-    Attachments, Chain, Epoch, FrameError, Nanos, NodeId, Outbound, Position, ReportSeq, Seq, SessionId, Term,
+    Attachments, Chain, Epoch, FrameError, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, Seq,
+    SessionId, Term,
 };
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The size in bytes of an [`EventHeader`].
 pub const EVENT_HEADER_LEN: usize = size_of::<EventHeader>();
@@ -37,7 +30,7 @@ pub struct EventHeader {
     pub crc: u32,
     /// The length of the whole event, in bytes.
     pub length: u16,
-    /// An [`EventKind`].
+    /// The [kind](EventBody::KIND) of the body.
     pub kind: u8,
     /// The wire version: [`prelude::VERSION`], or [`prelude::ATTACHED_VERSION`] if there are attachments.
     pub version: u8,
@@ -110,12 +103,21 @@ impl EventHeader {
     }
 
     /// A compact event packs several transfers under one event number, and readers expand it into one
-    /// [part](Event::try_for_each_part) per transfer. For such a part, returns how many more parts follow.
+    /// part per transfer. For such a part, returns how many more parts follow.
     /// Returns 0 for other events.
     #[inline]
     #[must_use]
     pub fn remaining_parts(&self) -> u8 {
         self.reserved[1]
+    }
+
+    /// Turns the header of a compact event into that of a part which `remaining` more parts follow.
+    #[inline]
+    pub fn set_remaining_parts(&mut self, remaining: u8) {
+        if remaining > 0 {
+            self.reserved[0] = self.reserved[0] & !LAST_REPORT | CONTINUED;
+        }
+        self.reserved[1] = remaining;
     }
 
     /// The session, if any, that sent the command on behalf of `self.session` and therefore receives the
@@ -186,7 +188,7 @@ pub struct Event<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// Checks length, version, checksum and kind of exactly one event. [`Event::data`] checks the body.
+    /// Checks length, version, checksum and kind of exactly one event. The application checks the body.
     pub fn read(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::with_prelude(prelude::check(bytes)?, bytes)
     }
@@ -247,11 +249,56 @@ impl<'a> Event<'a> {
         self.parts().1
     }
 
-    /// The former name of [`Event::read_verified`].
-    #[deprecated(note = "renamed to `read_verified`")]
-    pub fn read_again(bytes: &'a [u8]) -> Result<Self, FrameError> {
-        Self::read_verified(bytes)
+    /// Returns the body if the event is of `B`'s kind and its fields are valid. Any extension or attachments
+    /// are ignored.
+    #[inline]
+    #[must_use]
+    pub fn body<B: EventBody + TryFromBytes + KnownLayout>(&self) -> Option<&'a B> {
+        let bytes = self.bytes().get(EVENT_HEADER_LEN..).filter(|_| self.header().kind == B::KIND)?;
+        B::try_ref_from_prefix(bytes).ok().map(|(body, _)| body)
     }
+}
+
+/// A fixed-layout body that an event can carry.
+pub trait EventBody: IntoBytes + Immutable {
+    /// The kind byte that identifies this body type on the wire.
+    const KIND: u8;
+}
+
+/// Writes an event into `to` and returns its length. [`set_publisher`] adds the publishing engine before it
+/// is sent.
+#[inline(always)]
+pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, body: &B) -> usize {
+    let length = write_header::<B>(to, metadata);
+    to[EVENT_HEADER_LEN..length].copy_from_slice(body.as_bytes());
+    length
+}
+
+/// Writes only the event header and returns the full event's length. The caller writes the body.
+#[inline(always)]
+pub fn write_header<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
+    const { assert!(EVENT_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };
+    let length = EVENT_HEADER_LEN + size_of::<B>();
+    let header = EventHeader {
+        crc: 0,
+        length: u16::try_from(length).expect("asserted above: at most MAX_FRAME_LEN"),
+        kind: B::KIND,
+        version: VERSION,
+        outbound: metadata.outbound,
+        spoken_in: Epoch(0),
+        term: Term(0),
+        speaker: NodeId(0),
+        reserved: [0; 6],
+        cause_seq: metadata.cause.seq,
+        cause_chain: metadata.cause.chain,
+        cause_epoch: metadata.cause.epoch,
+        session: metadata.session,
+        timestamp: metadata.timestamp,
+        report: metadata.report,
+        copy: CopyOf::default(),
+    };
+    to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
+    length
 }
 
 /// Returns the two byte ranges of an event that are identical on every engine, and that digests cover: kind,
@@ -379,18 +426,4 @@ pub fn name_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     header.spoken_in = engine.epoch;
     header.term = engine.term;
     header.speaker = engine.node;
-}
-
-/// The former name of [`EventMetadata`].
-#[deprecated(note = "renamed to `EventMetadata`")]
-pub type Address = EventMetadata;
-
-/// The former name of [`PublishingEngine`].
-#[deprecated(note = "renamed to `PublishingEngine`")]
-pub type Speaker = PublishingEngine;
-
-/// The former name of [`set_publisher`].
-#[deprecated(note = "renamed to `set_publisher`")]
-pub fn speak(bytes: &mut [u8], engine: PublishingEngine) {
-    set_publisher(bytes, engine);
 }

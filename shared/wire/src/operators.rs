@@ -1,10 +1,7 @@
 //! Audit data for operator commands: who issued a command and who approved it.
 
-use crate::attachment::{Attachment, HEAD_LEN, TRAILER_LEN};
-use crate::bodies::choice;
-#[cfg(feature = "exchange")]
-pub use crate::exchange::administration::*;
-use crate::{AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Epoch, OperatorName, ReasonText};
+use crate::attachment::{Attachment, ClusterAttachmentKind};
+use crate::{Epoch, OperatorName, ReasonText, choice};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The operator who gave a command, and the reason.
@@ -32,7 +29,7 @@ pub struct Receipt {
 }
 
 impl Attachment for Receipt {
-    const KIND: AttachmentKind = AttachmentKind::Receipt;
+    const KIND: u8 = ClusterAttachmentKind::Receipt as u8;
 }
 
 /// A second operator's approval of a command. Supervisors attach it after verifying both signatures, and it
@@ -48,7 +45,7 @@ pub struct Approval {
 }
 
 impl Attachment for Approval {
-    const KIND: AttachmentKind = AttachmentKind::Approval;
+    const KIND: u8 = ClusterAttachmentKind::Approval as u8;
 }
 
 /// An operator's decision to open a closed cluster. It is attached to a `Tick`, because all that an engine sees of
@@ -64,52 +61,11 @@ pub struct OpenCluster {
 }
 
 impl Attachment for OpenCluster {
-    const KIND: AttachmentKind = AttachmentKind::OpenCluster;
-}
-
-/// A copy of an operator's command, attached to the last event that the command produces. It tells programs
-/// that read only events what the operator requested, even if the command was rejected. Since rules version
-/// 8.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Echo<'a> {
-    /// The command.
-    pub command: AnyCommand<'a>,
-    /// The command's own attachments.
-    pub attached: Attachments<'a>,
-}
-
-impl<'a> Echo<'a> {
-    /// Reads the copy of the operator's command from an event's attachments, if there is one.
-    #[must_use]
-    pub fn of(event: Attachments<'a>) -> Option<Self> {
-        let (&[kind, low, high], rest) = event.get(AttachmentKind::Echo)?.split_first_chunk::<3>()?;
-        let (body, attached) = rest.split_at_checked(u16::from_le_bytes([low, high]).into())?;
-        Some(Self { command: AnyCommand::read(kind, body).ok()?, attached: Attachments::read(attached)? })
-    }
-
-    /// Attaches this copy of an operator's command to an event. It is encoded as the command's kind, body
-    /// length, body and attachments.
-    ///
-    /// The copy is omitted if it could push the event over the size limit, which would stop every engine.
-    /// This is only a safeguard: supervisors accept only commands that fit in a datagram, and such a command
-    /// fits even in an event that already has the [maximum](crate::attachment::MAX_RETURNED_LEN) of
-    /// attachments echoed from an order.
-    pub fn add_to(&self, event: &mut AttachmentBuffer) {
-        let (kind, body) = match self.command {
-            AnyCommand::Base(command) => (command.kind() as u8, command.body_bytes()),
-            AnyCommand::Extra(command) => (command.kind() as u8, command.body_bytes()),
-        };
-        let [low, high] = (body.len() as u16).to_le_bytes();
-        let echo = [[kind, low, high].as_slice(), body, self.attached.bytes()].concat();
-        let attached_len = event.get().bytes().len() + HEAD_LEN + echo.len() + TRAILER_LEN;
-        if crate::MAX_FRAME_LEN + attached_len <= crate::MAX_MESSAGE_LEN {
-            event.add_bytes(AttachmentKind::Echo, &echo);
-        }
-    }
+    const KIND: u8 = ClusterAttachmentKind::OpenCluster as u8;
 }
 
 choice!(
-    /// The instruction that an [`AuditNote`](crate::extra::AuditNote) records.
+    /// The instruction that an [`AuditNote`](crate::command::AuditNote) records.
     ClusterRequest {
         /// Make a given sequencer the leader, or a given engine the active one.
         Promote = 1,

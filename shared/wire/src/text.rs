@@ -1,7 +1,5 @@
 //! Fixed-length string fields: printable ASCII, padded with zeros.
 
-#[cfg(feature = "exchange")]
-pub use crate::exchange::texts::*;
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write as _};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -33,7 +31,7 @@ pub struct Printable<'a>(pub &'a [u8]);
 
 impl Printable<'_> {
     /// Iterates over the output bytes, with non-printable input escaped.
-    pub(crate) fn bytes(self) -> impl Iterator<Item = u8> {
+    pub fn bytes(self) -> impl Iterator<Item = u8> {
         self.0.iter().flat_map(|&byte| {
             let (plain, escaped) =
                 if is_printable(byte) { (Some(byte), None) } else { (None, Some(byte.escape_ascii())) };
@@ -51,7 +49,9 @@ impl fmt::Display for Printable<'_> {
     }
 }
 
-macro_rules! text {
+/// Defines a fixed-length string type.
+#[macro_export]
+macro_rules! fixed_text {
     ($(#[$doc:meta])* $name:ident[$len:literal]) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -111,9 +111,10 @@ macro_rules! text {
 
 /// Defines a fixed-length string type that always stores its text verbatim, unlike the id types, which can
 /// hold a longer string in packed form.
+#[macro_export]
 macro_rules! short_text {
     ($(#[$doc:meta])* $name:ident[$len:literal]) => {
-        text!($(#[$doc])* $name[$len]);
+        $crate::fixed_text!($(#[$doc])* $name[$len]);
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -134,72 +135,8 @@ short_text!(
     ReasonText[32]
 );
 
-#[cfg(feature = "exchange")]
-pub(crate) use {short_text, text};
-
-pub(crate) const fn is_printable(byte: u8) -> bool {
-    matches!(byte, b' '..=b'~')
-}
-
-/// Parses hexadecimal digits, two for each byte.
+/// Whether a byte is printable ASCII.
 #[must_use]
-pub fn hexadecimal<const BYTES: usize>(text: &str) -> Option<[u8; BYTES]> {
-    let digits = text.as_bytes();
-    if digits.len() != 2 * BYTES {
-        return None;
-    }
-    let mut bytes = [0; BYTES];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        let value = |digit: u8| char::from(digit).to_digit(16);
-        *byte = u8::try_from(value(pair[0])? << 4 | value(pair[1])?).ok()?;
-    }
-    Some(bytes)
-}
-
-/// The former name of [`ReasonText`].
-#[deprecated(note = "renamed to `ReasonText`")]
-pub type Why = ReasonText;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_text_is_read_without_its_padding() {
-        assert_eq!(ClOrdId::new(b"order-1").unwrap().as_bytes(), b"order-1");
-        assert_eq!(ClOrdId::new(&[b'x'; 20]).unwrap().as_bytes(), &[b'x'; 20]);
-    }
-
-    #[test]
-    fn printable_text_is_displayed_as_it_was_sent() {
-        for text in ["o'brien", r#"a"b"#, r"a\b", r"o\'brien", r"\x01", r#"'"\ of 23 characters..."#] {
-            assert_eq!(ClOrdId::encode(text.as_bytes()).unwrap().to_string(), text);
-            assert_eq!(AccountName::encode(text.as_bytes()).unwrap().to_string(), text);
-            assert_eq!(ReasonText::new(text.as_bytes()).unwrap().to_string(), text);
-        }
-        assert_eq!(format!("{:?}", Symbol::new(br#"a"b"#).unwrap()), r#""a\"b""#);
-    }
-
-    #[test]
-    fn only_damaged_bytes_are_escaped() {
-        let mut field = [0; 20];
-        field[..5].copy_from_slice(b"o'\n\xff\"");
-        assert_eq!(ClOrdId::read_from_bytes(&field).unwrap().to_string(), r#"o'\n\xff""#);
-        assert_eq!(Symbol::read_from_bytes(&field[..16]).unwrap().to_string(), r#"o'\n\xff""#);
-    }
-
-    #[test]
-    fn an_invalid_text_is_refused_with_the_reason() {
-        assert_eq!(ClOrdId::new(b""), Err(TextError::Empty));
-        assert_eq!(ClOrdId::new(&[b'x'; 21]), Err(TextError::TooLong { have: 21, max: 20 }));
-        assert_eq!(Symbol::new(b"A\x01B"), Err(TextError::NotPrintable));
-    }
-
-    #[test]
-    fn hexadecimal_digits_are_parsed_and_other_texts_refused() {
-        assert_eq!(hexadecimal("00fFa7"), Some([0, 255, 0xa7]));
-        for text in ["00fFa", "00fFa70", "00fFag", "+0fFa7", "", "ää"] {
-            assert_eq!(hexadecimal::<3>(text), None, "{text}");
-        }
-    }
+pub const fn is_printable(byte: u8) -> bool {
+    matches!(byte, b' '..=b'~')
 }

@@ -1,7 +1,5 @@
 //! Newtypes for times, ids and sequence numbers, so that the compiler catches mix-ups.
 
-#[cfg(feature = "exchange")]
-pub use crate::exchange::units::*;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -12,6 +10,8 @@ pub const MAX_FRAME_LEN: usize = 256;
 /// The maximum length of a message with attachments, in bytes. No stream carries anything longer.
 pub const MAX_MESSAGE_LEN: usize = 8_192;
 
+/// Defines a newtype for a number that messages contain.
+#[macro_export]
 macro_rules! number_type {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
@@ -27,9 +27,6 @@ macro_rules! number_type {
         }
     };
 }
-
-#[cfg(feature = "exchange")]
-pub(crate) use number_type;
 
 number_type!(
     /// Nanoseconds: since the Unix epoch for a timestamp, otherwise a duration.

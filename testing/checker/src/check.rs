@@ -10,10 +10,11 @@ use crate::orders::Orders;
 use crate::promise::{Loss, Promise, Verdict};
 use crate::segments::SegmentsError;
 use crate::{history, log};
+use exchange_messages::{Command, ExchangeFrame};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use wire::command::AdoptedHistory;
-use wire::{Command, Frame, NodeId, SessionId};
+use wire::{Frame, NodeId, SessionId};
 
 /// The session ids of the clients, by CompID.
 pub type Sessions = BTreeMap<String, SessionId>;

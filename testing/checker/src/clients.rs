@@ -6,13 +6,14 @@ use crate::events::ExpectedReports;
 use crate::orders::{Order, Orders};
 use crate::promise::{Loss, MAX_WORDS, Promise, Verdict};
 use crate::reports::Report;
+use exchange_messages::{ClOrdId, OrderId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use wire::{ClOrdId, Nanos, OrderId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The columns of `executions.csv`, in the order in which fields are passed on.
 const EXECUTIONS: [&str; 10] = [

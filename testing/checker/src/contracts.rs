@@ -1,10 +1,11 @@
 //! Checks that the events of each contract account for its whole pool, and that every position is settled once.
 
 use crate::promise::{Promise, Verdict};
+use exchange_messages::contracts::{Contract, ContractState, PositionChange};
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, EventData, ExchangeEvent, InstrumentId, Money};
 use std::collections::BTreeMap;
-use wire::contracts::{Contract, ContractEvent, ContractState, PositionChange};
-use wire::terms::Side;
-use wire::{AccountId, Event, EventData, InstrumentId, Money, Outbound};
+use wire::{Event, Outbound};
 
 /// A contract according to its events so far.
 #[derive(Debug, Default)]
@@ -45,13 +46,13 @@ impl Contracts {
     }
 
     fn inconsistency(&mut self, event: &Event<'_>) -> Option<(InstrumentId, String)> {
-        match (event.contract(), event.data().ok()) {
-            (_, Some(EventData::InstrumentDefined(defined))) => {
+        match event.data().ok()? {
+            EventData::InstrumentDefined(defined) => {
                 event.attachments().value::<Contract>()?;
                 self.0.insert(defined.terms.instrument, Pool::default());
                 None
             }
-            (_, Some(EventData::Filled(filled))) => {
+            EventData::Filled(filled) => {
                 let (id, account) = (filled.order.terms.instrument, filled.order.account);
                 let (pool, qty) = (self.0.get_mut(&id)?, i128::from({ filled.last_qty }.0));
                 let size = pool.trade(account, if filled.order.terms.side == Side::Buy { qty } else { -qty });
@@ -64,7 +65,7 @@ impl Contracts {
                 });
                 Some((id, pool.pay(paid, reported).or(misfit)?))
             }
-            (Some(ContractEvent::PositionSettled(settled)), _) => {
+            EventData::PositionSettled(settled) => {
                 let (id, account, size) = (settled.instrument, settled.account, settled.size);
                 let pool = self.0.get_mut(&id)?;
                 let held = pool.sizes.remove(&account).unwrap_or(0);
@@ -72,7 +73,7 @@ impl Contracts {
                     .then(|| format!("account {account} is paid for {size}, and held {held}"));
                 Some((id, pool.pay(settled.paid, settled.pool).or(misfit)?))
             }
-            (Some(ContractEvent::ContractChanged(changed)), _) => {
+            EventData::ContractChanged(changed) => {
                 let (id, is_settled) = (changed.instrument, changed.contract.state >= ContractState::Settled);
                 let pool = self.0.get_mut(&id)?;
                 let wrong = pool.pay(Money(0), changed.pool);

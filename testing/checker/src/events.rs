@@ -5,11 +5,12 @@ use crate::check::{CheckError, Logger, ProgressReporter};
 use crate::promise::{JournalSummary, Promise, Verdict};
 use crate::reports::{Decimals, ExpectedReport};
 use crate::segments::{JournalReader, Stream};
+use exchange_messages::{EventData, ExchangeEvent, InstrumentId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use wire::event::content;
-use wire::{Event, EventData, Frame, InstrumentId, Outbound, Position, ReportSeq, SessionId};
+use wire::{Event, Frame, Outbound, Position, ReportSeq, SessionId};
 
 /// A logger's journal at its present event.
 struct Cursor {
@@ -208,13 +209,14 @@ impl ExpectedReports {
         let header = event.header();
         let (Outbound(number), session) = (header.outbound, header.session);
         self.last = number;
-        if { header.report } == ReportSeq(1) && header.kind == wire::EventKind::SessionNumbers as u8 {
+        if { header.report } == ReportSeq(1)
+            && header.kind == exchange_messages::EventKind::SessionNumbers as u8
+        {
             // A logon lets the numbers begin again.
             self.reports.remove(&session);
         }
         self.check_report_number(number, header.recipient(), header.report, verdict);
-        // Only the base events have an ExecutionReport.
-        let data = match event.base_data() {
+        let data = match event.known_data() {
             Ok(data) => data,
             Err(error) => {
                 verdict.add(Promise::EventsSound, || format!("event {number} cannot be read: {error}"));

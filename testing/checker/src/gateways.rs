@@ -1,8 +1,9 @@
 //! Checks the command numbers of each gateway instance in the history.
 
 use crate::promise::{Promise, Verdict};
+use exchange_messages::{CommandKind, ExchangeFrame};
 use std::collections::BTreeMap;
-use wire::{CommandKind, Frame, Incarnation, NodeId, OPERATORS, Seq, SourceSeq};
+use wire::{Frame, Incarnation, NodeId, OPERATORS, Seq, SourceSeq};
 
 /// The present instance of every gateway, and the last operator command.
 #[derive(Debug, Default)]
@@ -25,8 +26,8 @@ impl GatewayInstances {
         let (source, incarnation, number) = (header.source, header.incarnation, header.source_seq);
         let seq = frame.position().seq;
         // Unknown commands were reported when the log was checked by itself.
-        let Ok(command) = frame.any_command() else { return };
-        if !command.from_gateway() && number == SourceSeq(0) {
+        let Ok(command) = frame.command() else { return };
+        if !command.kind().from_gateway() && number == SourceSeq(0) {
             return;
         }
         verdict.counts.commands += 1;

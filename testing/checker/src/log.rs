@@ -3,10 +3,11 @@
 use crate::check::{CheckError, Logger, ProgressReporter};
 use crate::promise::{Promise, Verdict};
 use crate::segments::{JournalReader, Stream};
+use exchange_messages::{Command, ExchangeFrame};
 use std::path::Path;
 use wire::command::{CommitStart, EpochStart, MAX_LOGGERS};
 use wire::shared_frame::SHARED_KIND;
-use wire::{AnyCommand, Chain, Command, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Seq};
+use wire::{Chain, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Seq};
 
 /// An epoch according to its first frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,7 +127,7 @@ impl LogChecker<'_> {
             ));
         }
         let stamped = frame.header().timestamp;
-        if frame.header().kind == wire::ExtraCommandKind::ResetTime as u8 {
+        if frame.header().kind == exchange_messages::CommandKind::ResetTime as u8 {
             self.stamped = stamped;
         }
         if stamped < self.stamped {
@@ -137,7 +138,7 @@ impl LogChecker<'_> {
             ));
         }
         self.stamped = self.stamped.max(stamped);
-        let start = match frame.any_command() {
+        let start = match frame.command() {
             _ if frame.header().kind == SHARED_KIND => {
                 if let Err(error) = decode_each(frame) {
                     self.found(format_args!(
@@ -147,8 +148,8 @@ impl LogChecker<'_> {
                 }
                 None
             }
-            Ok(AnyCommand::Base(Command::EpochStart(start))) => Some(start),
-            Ok(AnyCommand::Base(Command::EpochOpen(_))) => {
+            Ok(Command::EpochStart(start)) => Some(start),
+            Ok(Command::EpochOpen(_)) => {
                 if let Some(epoch) = self.epochs.last_mut().filter(|last| last.start.epoch == here.epoch) {
                     epoch.opens = epoch.opens.or(Some(here.seq));
                 }
@@ -210,7 +211,7 @@ impl LogChecker<'_> {
 fn decode_each(frame: &Frame<'_>) -> Result<(), wire::FrameError> {
     let mut commands = frame.commands()?;
     while let Some(command) = commands.next_command() {
-        command.any_command()?;
+        command.command()?;
     }
     Ok(())
 }

@@ -2,15 +2,15 @@
 
 use crate::bits::NumberSet;
 use crate::promise::{Promise, Verdict};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::extension::ExecutionChange;
+use exchange_messages::{
+    ClOrdId, Command, EventData, EventExtension, ExchangeEvent, ExchangeFrame, OrderId, Qty,
+};
 use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 use twox_hash::XxHash3_64;
-use wire::event::{OrderStatus, OrderView};
-use wire::extension::ExecutionChange;
-use wire::{
-    ClOrdId, Command, Event, EventData, EventExtension, Frame, OrderId, Outbound, Position, Qty, Seq,
-    SessionId,
-};
+use wire::{Event, Frame, Outbound, Position, Seq, SessionId};
 
 /// A client's request, by session and ClOrdID.
 pub(crate) type RequestKey = (SessionId, ClOrdId);
@@ -90,7 +90,7 @@ impl Orders {
             return;
         }
         let (Outbound(number), session) = (event.header().outbound, event.header().session);
-        let Ok(data) = event.data() else { return };
+        let Ok(data) = event.stored() else { return };
         self.fills.check(event, &data, verdict);
         // A repeated order is answered with the state of the first one.
         if let Ok(Command::NewOrder(asked)) = frame.command()

@@ -4,10 +4,10 @@
 //! `docs/reference/fix.md` defines the ExecutionReport of each event. Prices and quantities are compared as decimal
 //! numbers, so records need not have all of their decimals.
 
+use exchange_messages::event::{CancelReason, EventData, OrderStatus, OrderView, RejectReason, TradeSide};
+use exchange_messages::extension::OrderState;
+use exchange_messages::{ClOrdId, EventExtension, InstrumentId, LongText, OrderId, Price, Qty};
 use twox_hash::XxHash3_64;
-use wire::event::{CancelReason, EventData, OrderStatus, OrderView, RejectReason, TradeSide};
-use wire::extension::OrderState;
-use wire::{ClOrdId, EventExtension, InstrumentId, LongText, OrderId, Price, Qty};
 
 /// The fields of an ExecutionReport in a client's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +165,7 @@ impl ExpectedReport {
 
     /// The report according to the event's body only.
     fn of_body(data: &EventData<'_>, decimals: Decimals) -> Option<Self> {
-        let (mut order, exec_type): (OrderView, &'static [u8]) = match data.normalized()? {
+        let (mut order, exec_type): (OrderView, &'static [u8]) = match *data {
             EventData::Accepted(accepted) => (accepted.order, b"0"),
             EventData::Rejected(rejected) => (rejected.order, b"8"),
             EventData::Filled(filled) => (filled.order, b"F"),

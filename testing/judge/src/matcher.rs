@@ -4,7 +4,7 @@
 
 use crate::messages::{BUY, Cancel, Modify, NewOrder, Report, ReportKind};
 use book::{Direction, LadderId, OrderStore, Room, Slot};
-use wire::Qty;
+use exchange_messages::Qty;
 
 const BIDS: LadderId = LadderId(0);
 const ASKS: LadderId = LadderId(1);

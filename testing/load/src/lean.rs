@@ -9,6 +9,7 @@ pub mod polite;
 use super::messages::{ClientOrderIds, RequestId};
 use super::plan::{Pace, Plan, RunLength};
 use anyhow::{Context, bail, ensure};
+use exchange_messages::AccountId;
 use fix::tags::{self, msg_type};
 use fix::{Fields, SOH, Scan, timestamp};
 use hdrhistogram::Histogram;
@@ -20,7 +21,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
-use wire::{AccountId, Nanos};
+use wire::Nanos;
 
 /// Bids of a session that rest at the same time, and the number of their prices.
 const RESTING: usize = 1_000;

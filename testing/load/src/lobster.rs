@@ -5,10 +5,10 @@
 //! A header row may change the order of the columns.
 
 use super::table::{Table, TableError, values};
+use exchange_messages::terms::Side;
 use std::io::Read;
 use std::path::Path;
 use wire::Nanos;
-use wire::command::Side;
 
 /// The number of columns that are used.
 const COLUMNS: usize = 6;

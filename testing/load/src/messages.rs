@@ -1,10 +1,11 @@
 //! The messages of a run: what a client requests of the exchange, the ClOrdID that names the request, and what the exchange reports.
 
+use exchange_messages::AccountId;
+use exchange_messages::terms::{OrderType, Side, TimeInForce};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Message, decimal};
 use launcher::Instrument;
-use wire::command::{OrderType, Side, TimeInForce};
-use wire::{AccountId, Nanos};
+use wire::Nanos;
 
 /// The number of a request, from 0 over all sessions. An order has the number of its first request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -318,7 +319,7 @@ mod tests {
         fn a_request_is_found_by_its_cl_ord_id_and_not_by_that_of_another_run(id in any::<u32>(), ms in 1u64..1 << 41) {
             let cl_ord_ids = ClientOrderIds::new(Nanos(ms * 1_000_000));
             let cl_ord_id = cl_ord_ids.cl_ord_id(RequestId(id));
-            prop_assert!(cl_ord_id.as_bytes().len() <= wire::ClOrdId::MAX);
+            prop_assert!(cl_ord_id.as_bytes().len() <= exchange_messages::ClOrdId::MAX);
             prop_assert!(cl_ord_id.as_bytes().iter().all(u8::is_ascii_alphanumeric));
             prop_assert_eq!(cl_ord_ids.find(cl_ord_id.as_bytes()), Some(RequestId(id)));
             prop_assert_eq!(ClientOrderIds::new(Nanos((ms + 1) * 1_000_000)).find(cl_ord_id.as_bytes()), None);

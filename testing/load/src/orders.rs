@@ -6,13 +6,14 @@ mod interrupted;
 
 use super::messages::{Action, ClientOrderId, ClientOrderIds, ExchangeReport, Request, RequestId};
 use super::report::RunCounters;
+use exchange_messages::AccountId;
+use exchange_messages::terms::Side;
 use fix::decimal;
 use hashbrown::HashSet;
 use launcher::Instrument;
 use rustc_hash::FxBuildHasher;
 use twox_hash::XxHash3_64;
-use wire::command::Side;
-use wire::{AccountId, Nanos};
+use wire::Nanos;
 
 /// Stands for a missing index.
 const NONE: u32 = u32::MAX;

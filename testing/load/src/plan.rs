@@ -2,6 +2,7 @@
 
 use crate::connection::GatewayTls;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::AccountId;
 use fix::Secret;
 use launcher::{Instrument, LocalPlan};
 use node::{Configuration, ThreadConfig};
@@ -9,7 +10,7 @@ use secrets::GatewayAddress;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use wire::{AccountId, Nanos};
+use wire::Nanos;
 
 /// The most sessions of one run.
 pub const MAX_SESSIONS: usize = 1_000;

@@ -13,11 +13,11 @@
 use super::messages::{Action, ExchangeReport, RequestId};
 use super::orders::{Orders, RequestRecord};
 use anyhow::Context;
+use exchange_messages::terms::{OrderType, Side};
 use hdrhistogram::Histogram;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use wire::Nanos;
-use wire::command::{OrderType, Side};
 
 /// Bytes of the write buffer: large enough for few writes, small enough for short ones.
 const BUFFER: usize = 64 << 10;

@@ -14,10 +14,10 @@
 use super::lobster::{EventKind, RecordedEvent};
 use super::messages::{Action, Request, RequestId};
 use super::orders::{Orders, Outcome};
+use exchange_messages::terms::{OrderType, Side, TimeInForce};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::fmt;
-use wire::command::{OrderType, Side, TimeInForce};
 
 /// Messages of the recording that were not sent, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

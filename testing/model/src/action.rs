@@ -13,7 +13,7 @@ use cluster::{ChangeReason, ControlRecord, Grant, SurvivingLogger, Voter};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::CommitStart;
-use wire::{Ack, Command, Epoch, NodeId, Position, Seq};
+use wire::{Ack, ClusterCommand, Epoch, NodeId, Position, Seq};
 
 /// One action. Loggers and processes are named by their index in the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -672,7 +672,7 @@ fn check_logs(state: &State) -> Result<(), Violation> {
                 let how = format!("{} and {}", frame.position, other.position);
                 return Err(Violation::new(Invariant::OneHistory, how));
             }
-            if matches!(frame.frame().command(), Ok(Command::EpochStart(_)))
+            if matches!(frame.frame().cluster_command(), Ok(ClusterCommand::EpochStart(_)))
                 && leaders.iter().any(|leader| {
                     leader.epoch() == frame.position.epoch
                         && leader.leader().is_some_and(|at| at.parent.seq.next() != frame.position.seq)

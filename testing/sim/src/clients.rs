@@ -5,6 +5,7 @@ use crate::contracts::ContractHistory as _;
 use crate::reports::ReportHistory as _;
 use crate::{ClientReport, HistoryChecker};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::ClOrdId;
 use fix::{Config, DisconnectReason, MemoryOutbox, Output, Session, tags};
 use simulator::clock::START;
 use simulator::history::{Verdict, broken};
@@ -13,7 +14,7 @@ use simulator::random::Random;
 use simulator::trace;
 use simulator::workload::{ClientAction, Connection, Workload};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{ClOrdId, Nanos, SessionId};
+use wire::{Nanos, SessionId};
 
 pub(crate) mod binary;
 pub(crate) mod makers;

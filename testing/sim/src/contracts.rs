@@ -5,19 +5,18 @@
 
 use super::{HistoryChecker, Simulation};
 use cluster::{AdminCommand, OperatorRequest};
+use exchange_messages::ExchangeEvent;
+use exchange_messages::attachment::EndOfSlice;
+use exchange_messages::command::{EndContract, ListContract, SettleContract};
+use exchange_messages::contracts::{ContractState, PositionChange, PositionShrank, ReduceOnly};
+use exchange_messages::market::Fees;
+use exchange_messages::{AttachmentKind, CurrencyId, EventData, InstrumentId, Price, Qty, Symbol};
 use simulator::clock::START;
 use simulator::history::{Verdict, broken};
 use simulator::operator::operator;
 use simulator::trace;
-use wire::attachment::EndOfSlice;
-use wire::contracts::{ContractEvent, ContractState, PositionChange, PositionShrank, ReduceOnly};
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::market::Fees;
 use wire::operators::OperatorAction;
-use wire::{
-    AttachmentBuffer, AttachmentKind, CurrencyId, Event, InstrumentId, Nanos, Price, Qty, ReasonText,
-    SessionId, Symbol,
-};
+use wire::{AttachmentBuffer, Event, Nanos, ReasonText, SessionId};
 use zerocopy::IntoBytes;
 
 /// The contracts' symbols and final prices. All have a cap of 1.00.
@@ -57,7 +56,7 @@ impl ContractHistory for HistoryChecker {
         let event = bytes.and_then(|bytes| Event::read(bytes).ok());
         let is_in_history = event.is_some_and(|event| {
             event.header().recipient() == session
-                && matches!(event.contract(), Some(ContractEvent::PositionSettled(body)) if { body.paid }.0 == paid)
+                && matches!(event.data(), Ok(EventData::PositionSettled(body)) if { body.paid }.0 == paid)
         });
         if is_in_history || self.is_excused(number) {
             trace::count("client learnt of a settlement");
@@ -70,9 +69,13 @@ impl ContractHistory for HistoryChecker {
 /// Counts what a committed event shows of contracts.
 pub(super) fn count(event: &Event<'_>) {
     let attached = event.attachments();
-    match event.contract() {
-        Some(_) if attached.value::<EndOfSlice>().is_some() => trace::count("settlement sliced"),
-        Some(ContractEvent::ContractChanged(body)) if body.contract.state == ContractState::Ended => {
+    match event.data() {
+        Ok(EventData::ContractChanged(_) | EventData::PositionSettled(_))
+            if attached.value::<EndOfSlice>().is_some() =>
+        {
+            trace::count("settlement sliced")
+        }
+        Ok(EventData::ContractChanged(body)) if body.contract.state == ContractState::Ended => {
             trace::count(if body.act.by == operator() {
                 "contract ended by the operator"
             } else {
@@ -123,10 +126,10 @@ impl ContractOperator for Simulation {
                 Some(listing(symbol, expiry, act))
             }
             Some((instrument, ContractState::Trading)) if self.now() >= ends => {
-                Some(AdminCommand::of_extra(&EndContract { instrument, at: Nanos(0), act }))
+                Some(AdminCommand::of(&EndContract { instrument, at: Nanos(0), act }))
             }
             Some((instrument, ContractState::Ended | ContractState::Settling)) => {
-                Some(AdminCommand::of_extra(&SettleContract { instrument, price, act }))
+                Some(AdminCommand::of(&SettleContract { instrument, price, act }))
             }
             Some(_) => None,
         }
@@ -148,5 +151,5 @@ fn listing(symbol: &str, expiry: Nanos, act: OperatorAction) -> AdminCommand {
         expiry,
         act,
     };
-    AdminCommand::of_extra(&listing).with(attached.get())
+    AdminCommand::of(&listing).with(attached.get())
 }

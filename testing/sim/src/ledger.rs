@@ -3,10 +3,12 @@
 use super::Simulation;
 use crate::clients::LedgerAnswer;
 use cluster::{AdminCommand, OperatorRequest};
+use exchange_messages::AccountId;
+use exchange_messages::command::SetAccountStatus;
+use exchange_messages::terms::{AccountStatus, Overdraft};
 use simulator::simulation::THREADS;
-use wire::command::SetAccountStatus;
-use wire::terms::{AccountStatus, OperatorAction, Overdraft};
-use wire::{AccountId, Nanos, OperatorName, ReasonText};
+use wire::operators::OperatorAction;
+use wire::{Nanos, OperatorName, ReasonText};
 
 /// A test's requests to the ledger.
 pub trait LedgerRequests {

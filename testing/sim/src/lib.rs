@@ -60,14 +60,14 @@ impl ExchangeRun for Simulation {
 
     fn create_api_key(&mut self) -> Verdict {
         use crate::clients::binary::{NUMBER, TOKEN};
-        use wire::extra::{CreateKey, TrustSession};
-        use wire::keys::{Scopes, TokenHash};
+        use exchange_messages::command::{CreateKey, TrustSession};
+        use exchange_messages::keys::{Scopes, TokenHash};
         const ATTEMPTS: u64 = 16;
         let act = OperatorAction {
             by: simulator::operator::operator(),
             why: ReasonText::new(b"API key").expect("short"),
         };
-        let (participant, token) = (wire::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
+        let (participant, token) = (exchange_messages::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
         let key =
             CreateKey { participant, scopes: Scopes::ALL, reserved: [0; 3], expires: Nanos(0), token, act };
         let trust = TrustSession {
@@ -79,8 +79,8 @@ impl ExchangeRun for Simulation {
         for attempt in 1..=ATTEMPTS {
             self.run_until(Nanos(self.plan.fault_period.0 / 2 / ATTEMPTS * attempt))?;
             let at = attempt as usize % self.host_count();
-            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of_extra(&key)));
-            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of_extra(&trust)));
+            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of(&key)));
+            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of(&trust)));
         }
         Ok(())
     }

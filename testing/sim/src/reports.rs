@@ -1,12 +1,12 @@
 //! Reports to clients: each report must be what the committed history has caused for its session.
 
 use crate::HistoryChecker;
+use exchange_messages::event::{CancelReason, DoneReported, EventData, RejectReason, StatusRejected};
+use exchange_messages::{AttachmentKind, ClOrdId, Command, EventExtension, ExchangeEvent, ExchangeFrame};
 use simulator::history::{Verdict, broken};
 use simulator::trace;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::contracts::ContractEvent;
-use wire::event::{CancelReason, DoneReported, EventData, RejectReason, StatusRejected};
-use wire::{AttachmentKind, ClOrdId, Command, Event, EventExtension, Frame, SessionId};
+use wire::{Event, Frame, SessionId};
 
 /// An ExecutionReport or OrderCancelReject, as far as it is checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,17 +146,17 @@ impl ReportHistory for HistoryChecker {
         let events = self.all_events().iter().filter(|_| !self.has_diverged());
         events.filter_map(move |bytes| {
             let event = Event::read(bytes).ok()?;
-            let is_report = matches!(event.contract(), Some(ContractEvent::PositionSettled(_)))
-                || matches!(
-                    event.data().ok()?.normalized()?,
-                    EventData::Accepted(_)
-                        | EventData::Rejected(_)
-                        | EventData::Filled(_)
-                        | EventData::Cancelled(_)
-                        | EventData::Replaced(_)
-                        | EventData::Triggered(_)
-                        | EventData::Restated(_)
-                );
+            let is_report = matches!(
+                event.data().ok()?,
+                EventData::PositionSettled(_)
+                    | EventData::Accepted(_)
+                    | EventData::Rejected(_)
+                    | EventData::Filled(_)
+                    | EventData::Cancelled(_)
+                    | EventData::Replaced(_)
+                    | EventData::Triggered(_)
+                    | EventData::Restated(_)
+            );
             // The answer to its mass quote stands for such an event.
             let is_report = is_report && event.attachments().get(AttachmentKind::Requoted).is_none();
             (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)
@@ -204,7 +204,7 @@ impl ReportHistory for HistoryChecker {
             ));
         };
         let event = Event::read(bytes).map_err(|error| broken("event", format_args!("{error}")))?;
-        let (kind, order, reported_name) = match event.data().map(|data| data.normalized().unwrap_or(data)) {
+        let (kind, order, reported_name) = match event.data() {
             Ok(
                 EventData::DoneReported(DoneReported { cl_ord_id, .. })
                 | EventData::StatusRejected(StatusRejected { asked: cl_ord_id, .. }),
@@ -244,7 +244,7 @@ impl ReportHistory for HistoryChecker {
         };
         let same = kind == report.exec_type
             && { event.header().session } == report.session
-            && wire::quotes::reported_id(reported_name, event.attachments()) == name
+            && exchange_messages::quotes::reported_id(reported_name, event.attachments()) == name
             && (cum.0, leaves.0) == (report.cum, report.leaves);
         if same {
             Ok(())

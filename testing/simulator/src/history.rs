@@ -12,11 +12,9 @@ use node::configuration::Durability;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
-use wire::command::AdoptedHistory;
+use wire::command::{AdoptedHistory, AuditNote};
 use wire::event::{self};
-use wire::extra::AuditNote;
-use wire::operators::ClusterRequest;
-use wire::operators::OpenCluster;
+use wire::operators::{ClusterRequest, OpenCluster};
 use wire::{Ack, Digest, Event, Frame, Incarnation, NodeId, OPERATORS, Outbound, Position, ReasonText, Seq};
 
 mod commit;
@@ -318,8 +316,19 @@ impl<W: Workload> HistoryChecker<W> {
     pub fn operator_commands(&self) -> Vec<ReasonText> {
         let frames = self.frames.iter().filter_map(|bytes| Frame::read(bytes).ok());
         let orders = frames.filter(|frame| { frame.header().source } == OPERATORS);
-        let orders = orders.filter(|frame| frame.header().kind != wire::ExtraCommandKind::AuditNote as u8);
-        orders.filter_map(|frame| Some(frame.any_command().ok()?.act()?.why)).collect()
+        let orders = orders.filter(|frame| frame.header().kind != wire::ClusterCommandKind::AuditNote as u8);
+        orders
+            .filter_map(|frame| {
+                Some(
+                    self.configuration
+                        .schema()
+                        .summarize(frame.header().kind, frame.parts().0)
+                        .ok()?
+                        .act?
+                        .why,
+                )
+            })
+            .collect()
     }
 
     /// Whether the history ends under rules that serve no clients.
@@ -330,19 +339,16 @@ impl<W: Workload> HistoryChecker<W> {
 
     /// Below the floor, the time stands still, no client logs on, and the agenda issues nothing.
     fn check_floor(&self, frame: &Frame<'_>) -> Verdict {
-        use wire::CommandKind::{DefineInstrument, EpochStart, SessionLogon, SetPhase};
+        use wire::ClusterCommandKind::{EpochStart, GatewayOpen};
         let (header, before) = (frame.header(), self.reference.stream_state().timestamp());
         if !self.is_below_floor() {
-            if header.kind == SetPhase as u8 && { header.source } != OPERATORS {
-                crate::trace::count("step of the calendar");
-            }
             return Ok(());
         }
         if header.kind == EpochStart as u8 {
             crate::trace::count("epoch begun below the floor");
         }
-        let is_served =
-            [SessionLogon, DefineInstrument, SetPhase].iter().any(|kind| *kind as u8 == header.kind);
+        // Every kind above `GatewayOpen` is either a client's or administrative.
+        let is_served = header.kind > GatewayOpen as u8 && { header.source } != OPERATORS;
         if is_served || { header.timestamp } > before {
             return Err(broken(
                 "floor",
@@ -355,14 +361,14 @@ impl<W: Workload> HistoryChecker<W> {
     /// An accepted loss closes the cluster, nothing else does, and only an operator ends the closure.
     fn check_closure(&mut self, frame: &Frame<'_>) -> Verdict {
         let here = frame.position();
-        let is_loss = matches!(frame.command(), Ok(wire::Command::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
+        let is_loss = matches!(frame.cluster_command(), Ok(wire::ClusterCommand::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
         if is_loss != Closure::begun_by(frame).is_some() {
             return Err(broken(
                 "closed",
                 format_args!("{here} accepts a loss or closes the cluster, but not both"),
             ));
         }
-        if self.closure.is_some() && frame.header().kind == wire::CommandKind::EpochStart as u8 {
+        if self.closure.is_some() && frame.header().kind == wire::ClusterCommandKind::EpochStart as u8 {
             crate::trace::count("epoch begun in a closed cluster");
         }
         let opening = frame.attachments().value::<OpenCluster>().map(|opening| opening.closed_in);
@@ -383,7 +389,7 @@ impl<W: Workload> HistoryChecker<W> {
 
     /// Every supervisor submits the note of an instruction, but the log must hold it only once.
     fn check_audit_note(&mut self, frame: &Frame<'_>) -> Verdict {
-        let Ok(wire::AnyCommand::Extra(wire::ExtraCommand::AuditNote(note))) = frame.any_command() else {
+        let Ok(wire::ClusterCommand::AuditNote(note)) = frame.cluster_command() else {
             return Ok(());
         };
         let identity = |note: &AuditNote| (note.request, note.subject, note.act);

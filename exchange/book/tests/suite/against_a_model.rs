@@ -1,9 +1,9 @@
 //! Compares the store with a naive model over random sequences of all operations.
 
 use book::{Direction, KEY_LIMIT, LadderId, OrderStore, Room, Slot};
+use exchange_messages::Qty;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
-use wire::Qty;
 
 const ROOM: Room = Room { orders: 24, levels: 2, pages: 1 };
 const LADDERS: [Direction; 3] = [Direction::Rising, Direction::Falling, Direction::Rising];

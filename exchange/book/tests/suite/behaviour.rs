@@ -1,7 +1,7 @@
 //! The behaviour of the store, one property in each test.
 
 use book::{Direction, KEY_LIMIT, LadderId, Level, OrderStore, Room, Slot};
-use wire::Qty;
+use exchange_messages::Qty;
 
 const ROOM: Room = Room { orders: 16, levels: 16, pages: 16 };
 

@@ -1,8 +1,8 @@
 //! A busy day allocates nothing within the capacity allocated in advance.
 
 use book::{Direction, LadderId, OrderStore, Room, Slot};
+use exchange_messages::Qty;
 use testing::allocations::{self, CountingAllocator};
-use wire::Qty;
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;

@@ -1,10 +1,10 @@
 //! Compares the trailing stops with a list in which each stop has its own best price.
 
 use book::TrailingStops;
+use exchange_messages::stops::Trail;
+use exchange_messages::terms::Side;
+use exchange_messages::{OrderId, Price};
 use proptest::prelude::*;
-use wire::stops::Trail;
-use wire::terms::Side;
-use wire::{OrderId, Price};
 
 proptest! {
     #[test]

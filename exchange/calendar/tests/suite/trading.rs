@@ -4,10 +4,10 @@ use calendar::{
     CalendarStep, Date, ScheduledStep, TradingCalendar, TradingHours, Weekdays, Zone, good_till_expiry,
     parse_time,
 };
+use exchange_messages::terms::Phase;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::Nanos;
-use wire::terms::Phase;
 
 const HOUR: u64 = 3_600 * Nanos::SECOND.0;
 

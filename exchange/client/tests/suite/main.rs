@@ -6,8 +6,9 @@ use client::sbe::ledger::{LedgerBatch, LedgerResults};
 use client::sbe::session::{Heartbeat, LogonAccepted, Reject, Synchronized};
 use client::sbe::{self, ClientMessage, Message};
 use client::*;
-use wire::terms::Side;
-use wire::{AccountId, CurrencyId, InstrumentId, Money, Nanos, Outbound, Price, Qty, Seq};
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Price, Qty};
+use wire::{Nanos, Outbound, Seq};
 
 const SECOND: u64 = Nanos::SECOND.0;
 
@@ -247,15 +248,19 @@ fn a_gateway_is_given_up_if_it_is_silent_or_answers_nothing_but_heartbeats() {
 fn a_notice_comes_once_with_its_report_and_a_first_logon_has_no_gap() {
     let mut script = Script { session: Session::new(Config::new("CLIENT"), 100), now: Nanos(SECOND) };
     script.reconnect(false);
-    let notice =
-        ProtectionNotice { report: 3, reason: None, group_number: 0, instrument: wire::InstrumentId(1) };
+    let notice = ProtectionNotice {
+        report: 3,
+        reason: None,
+        group_number: 0,
+        instrument: exchange_messages::InstrumentId(1),
+    };
     script.receive(&notice);
     script.reconnect(true);
     let report = QuoteReport {
         report: 3,
         event: wire::Outbound(9),
         transact_time: script.now,
-        status: wire::quotes::QuoteStatus::Pulled,
+        status: exchange_messages::quotes::QuoteStatus::Pulled,
         reason: None,
         cancelled: 1,
         rejected: Vec::new(),

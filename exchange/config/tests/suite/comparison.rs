@@ -5,8 +5,9 @@ use crate::common::with_market;
 use exchange_config::{
     Comparison, Contradiction, Definitions, Entry, ExchangeConfiguration as _, FoundingCommand, Venue,
 };
+use exchange_messages::{Command, ExchangeFrame, ParticipantId};
 use wire::frame::Origin;
-use wire::{Command, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, ParticipantId, SessionId, SourceSeq};
+use wire::{Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SessionId, SourceSeq};
 
 const MARKET: &str = r#"
 [[currency]]

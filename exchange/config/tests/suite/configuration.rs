@@ -4,13 +4,13 @@ use crate::common::{default_text, parse, with};
 use bus::GroupTransport;
 use cluster::{EngineMode, Role};
 use exchange_config::{ExchangeConfiguration as _, SessionLimits};
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen};
 use node::Configuration;
 use node::configuration::{Destination, Divergence, Durability, Retain};
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use wire::Nanos;
-use wire::terms::{CancelOnDisconnect, CancelWhen};
 
 /// More nodes of a role, each with its own address and id.
 fn more_nodes(role: &str, count: u16) -> String {
@@ -155,7 +155,7 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
     let controls = |keys: &str| {
         let instrument = "[[instrument]]\nid = 9\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1";
         let cluster = with(&format!("{instrument}\n{keys}"))?;
-        Ok::<_, String>(cluster.venue().price_controls.get(&wire::InstrumentId(9)).copied())
+        Ok::<_, String>(cluster.venue().price_controls.get(&exchange_messages::InstrumentId(9)).copied())
     };
     assert_eq!(controls(""), Ok(None));
     let set = controls("dynamic_corridor = \"2.5%\"\nextension = \"30s\"").unwrap().unwrap();

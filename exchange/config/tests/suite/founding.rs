@@ -3,8 +3,12 @@
 
 use crate::common::{default_text, parse, with_market};
 use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
-use wire::command::*;
-use wire::frame::{self, Origin};
+use exchange_messages::ExchangeFrame;
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::*;
+use wire::frame::Origin;
+use wire::operators::OperatorAction;
 use wire::*;
 
 const MARKET: &str = r#"
@@ -247,7 +251,6 @@ fn founding_commands_are_written_as_commands_that_no_gateway_may_send() {
             K::SetLimits
         ]
     );
-    assert_eq!(frame::kind_of(&[0; 8]), None);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use crate::common::{default_text, parse, with};
 use calendar::{ResetPolicy, SessionHours, SessionSchedule, Weekday, Weekdays, Zone, parse_time};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::terms::Phase;
 use node::Configuration;
-use wire::terms::Phase;
 
 /// The schedules of the default cluster's two sessions, with these keys in `[fix]` and for the second
 /// session.

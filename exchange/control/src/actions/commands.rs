@@ -4,24 +4,23 @@ use super::Names;
 use super::phrases::{Phrases, add_currency, login, until, word};
 use cluster::text::Utc;
 use cluster::{OperatorRequest, SignedInstruction, control};
-use wire::extra::AuditNote;
-use wire::keys::{ApiKey, TokenHash};
+use exchange_messages::keys::{ApiKey, TokenHash};
+use exchange_messages::terms::DropCopy;
+use exchange_messages::{AttachmentKind, Command, CommandKind, InstrumentId, ParticipantId};
+use exchange_schema::ExchangeAdminCommand;
+use wire::Attachments;
+use wire::command::AuditNote;
 use wire::operators::ClusterRequest;
-use wire::terms::DropCopy;
-use wire::{
-    AnyCommand, AttachmentKind, Attachments, Command, CommandKind, ExtraCommand, ExtraCommandKind,
-    InstrumentId, ParticipantId,
-};
 
 const UNKNOWN: &str = "give a command that this release does not know";
 
 /// The name of the command's kind, as the audit trail shows it. An `AuditNote` is listed under the cluster
 /// request that it records.
 #[must_use]
-pub fn kind_of(command: &AnyCommand<'_>) -> String {
+pub fn kind_of(command: &Command<'_>) -> String {
     match command {
-        AnyCommand::Extra(ExtraCommand::AuditNote(note)) => format!("{:?}", note.request),
-        _ => command.name(),
+        Command::AuditNote(note) => format!("{:?}", note.request),
+        _ => command.kind().name().to_owned(),
     }
 }
 
@@ -29,12 +28,10 @@ pub fn kind_of(command: &AnyCommand<'_>) -> String {
 /// return for one.
 #[must_use]
 pub fn kinds() -> Vec<String> {
-    let base = CommandKind::ALL.iter().filter(|kind| kind.from_operator());
-    let extra = ExtraCommandKind::ALL
-        .iter()
-        .filter(|kind| kind.from_operator() && **kind != ExtraCommandKind::AuditNote);
-    base.map(|kind| format!("{kind:?}"))
-        .chain(extra.map(|kind| format!("{kind:?}")))
+    let kinds =
+        CommandKind::ALL.iter().filter(|kind| kind.from_operator() && **kind != CommandKind::AuditNote);
+    kinds
+        .map(|kind| kind.name().to_owned())
         .chain(ClusterRequest::ALL.iter().map(|request| format!("{request:?}")))
         .collect()
 }
@@ -42,19 +39,12 @@ pub fn kinds() -> Vec<String> {
 /// Describes what a command would do. Returns `None` for the commands of clients and sequencers.
 #[must_use]
 pub fn describe_command(
-    command: &AnyCommand<'_>,
+    command: &Command<'_>,
     attached: Attachments<'_>,
     names: &dyn Names,
 ) -> Option<String> {
     let say = Phrases { names, attached };
-    match *command {
-        AnyCommand::Base(command) => describe_base(command, &say),
-        AnyCommand::Extra(command) => describe_extra(command, &say),
-    }
-}
-
-fn describe_base(command: Command<'_>, say: &Phrases<'_>) -> Option<String> {
-    Some(match command {
+    Some(match *command {
         Command::DefineCurrency(body) => add_currency(body.code, body.decimals),
         Command::DefineInstrument(body) => say.list(&body.terms),
         Command::SetPhase(body) => say.phase(body.instrument, body.phase),
@@ -111,6 +101,54 @@ fn describe_base(command: Command<'_>, say: &Phrases<'_>) -> Option<String> {
         Command::MoveAccount(body) => {
             format!("move {} to another cluster through {}", say.account(body.account), say.named(body.via))
         }
+        Command::SetReference(body) => say.reference(body.instrument, body.price),
+        Command::SetMarket(body) => say.market(body.instrument),
+        Command::ListContract(body) => {
+            say.list_contract(&body.terms(InstrumentId::default()), body.cap, body.expiry)
+        }
+        Command::EndContract(body) => say.end_contract(body.instrument, body.at),
+        Command::SettleContract(body) => say.settle_contract(body.instrument, body.price),
+        Command::SetFeeTier(body) => say.tier(body.participant, body.tier),
+        Command::CreateCustomer(body) => {
+            let key = if { body.token } == TokenHash::NONE {
+                String::new()
+            } else {
+                format!(" and an API key that may {}{}", body.scopes, until(body.expires))
+            };
+            format!("create a {} customer with {}{key}", word(body.verification), say.named(body.account))
+        }
+        Command::OpenAccountFor(body) => say.open(&say.named(body.account), body.participant),
+        Command::SetSession(body) => {
+            format!(
+                "{}, for {}",
+                login(&body.comp_id.to_string(), body.login),
+                say.participant(body.participant)
+            )
+        }
+        Command::CreateKey(body) => {
+            let key = ApiKey { token: body.token, expires: body.expires, scopes: body.scopes, is_revoked: 0 };
+            say.key("an API key", body.participant, &key)
+        }
+        Command::RevokeKey(body) => format!("revoke API key {}", { body.key }),
+        Command::TrustSession(body) => say.trust(body.session, body.token),
+        Command::Propose(body) => {
+            format!(
+                "propose to {} ({:016x})",
+                describe_proposed(&say).unwrap_or_else(|| UNKNOWN.to_owned()),
+                { body.id }
+            )
+        }
+        Command::WithdrawProposal(body) => format!("withdraw the proposal {:016x}", { body.id }),
+        Command::SetCustomerTerms(body) => say.customer_terms(body.participant, body.terms),
+        Command::SetCustomerLimits(body) => say.limits("customers", body.instrument, &body.limits),
+        Command::SetLedgerRights(body) => {
+            format!("give {} {}", say.participant(body.participant), body.rights)
+        }
+        Command::VoidHold(body) => {
+            format!("void the hold {} on {}", say.string(body.hold), say.named(body.account))
+        }
+        Command::ResetTime(_) => "take the log's time back to the present".to_owned(),
+        Command::AuditNote(note) => describe_note(note),
         Command::Tick(_) if say.attached.value::<wire::operators::OpenCluster>().is_some() => {
             "open the cluster: trading, payments and timers resume".to_owned()
         }
@@ -136,71 +174,12 @@ fn describe_base(command: Command<'_>, say: &Phrases<'_>) -> Option<String> {
         | Command::ResolveHold(_)
         | Command::TransferLegs(_)
         | Command::SendMoney(_)
-        | Command::ResolveSent(_) => return None,
-    })
-}
-
-// `ExtraCommand` is non-exhaustive, so the match needs a wildcard arm. These lints report any known variant
-// that would fall into that arm, so a new command cannot be left without a description.
-#[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
-fn describe_extra(command: ExtraCommand<'_>, say: &Phrases<'_>) -> Option<String> {
-    Some(match command {
-        ExtraCommand::SetReference(body) => say.reference(body.instrument, body.price),
-        ExtraCommand::SetMarket(body) => say.market(body.instrument),
-        ExtraCommand::ListContract(body) => {
-            say.list_contract(&body.terms(InstrumentId::default()), body.cap, body.expiry)
-        }
-        ExtraCommand::EndContract(body) => say.end_contract(body.instrument, body.at),
-        ExtraCommand::SettleContract(body) => say.settle_contract(body.instrument, body.price),
-        ExtraCommand::SetFeeTier(body) => say.tier(body.participant, body.tier),
-        ExtraCommand::CreateCustomer(body) => {
-            let key = if { body.token } == TokenHash::NONE {
-                String::new()
-            } else {
-                format!(" and an API key that may {}{}", body.scopes, until(body.expires))
-            };
-            format!("create a {} customer with {}{key}", word(body.verification), say.named(body.account))
-        }
-        ExtraCommand::OpenAccountFor(body) => say.open(&say.named(body.account), body.participant),
-        ExtraCommand::SetSession(body) => {
-            format!(
-                "{}, for {}",
-                login(&body.comp_id.to_string(), body.login),
-                say.participant(body.participant)
-            )
-        }
-        ExtraCommand::CreateKey(body) => {
-            let key = ApiKey { token: body.token, expires: body.expires, scopes: body.scopes, is_revoked: 0 };
-            say.key("an API key", body.participant, &key)
-        }
-        ExtraCommand::RevokeKey(body) => format!("revoke API key {}", { body.key }),
-        ExtraCommand::TrustSession(body) => say.trust(body.session, body.token),
-        ExtraCommand::Propose(body) => {
-            format!(
-                "propose to {} ({:016x})",
-                describe_proposed(say).unwrap_or_else(|| UNKNOWN.to_owned()),
-                { body.id }
-            )
-        }
-        ExtraCommand::WithdrawProposal(body) => format!("withdraw the proposal {:016x}", { body.id }),
-        ExtraCommand::SetCustomerTerms(body) => say.customer_terms(body.participant, body.terms),
-        ExtraCommand::SetCustomerLimits(body) => say.limits("customers", body.instrument, &body.limits),
-        ExtraCommand::SetLedgerRights(body) => {
-            format!("give {} {}", say.participant(body.participant), body.rights)
-        }
-        ExtraCommand::VoidHold(body) => {
-            format!("void the hold {} on {}", say.string(body.hold), say.named(body.account))
-        }
-        ExtraCommand::ResetTime(_) => "take the log's time back to the present".to_owned(),
-        ExtraCommand::AuditNote(note) => describe_note(note),
-        ExtraCommand::LedgerBatch(_)
-        | ExtraCommand::MassQuote(_)
-        | ExtraCommand::RecallIds(_)
-        | ExtraCommand::NextSlice(_)
-        | ExtraCommand::SetMaxOrderAge(_) => {
-            return None;
-        }
-        _ => return None,
+        | Command::ResolveSent(_)
+        | Command::LedgerBatch(_)
+        | Command::MassQuote(_)
+        | Command::RecallIds(_)
+        | Command::NextSlice(_)
+        | Command::SetMaxOrderAge(_) => return None,
     })
 }
 
@@ -230,5 +209,5 @@ fn describe_operator(subject: &str) -> String {
 fn describe_proposed(say: &Phrases<'_>) -> Option<String> {
     let signed: SignedInstruction = control::decode(say.attached.get(AttachmentKind::Instruction)?).ok()?;
     let OperatorRequest::Command(proposed) = signed.instruction().ok()?.request else { return None };
-    describe_command(&proposed.any_command().ok()?, proposed.parts().1, say.names)
+    describe_command(&proposed.command().ok()?, proposed.attachments(), say.names)
 }

@@ -3,9 +3,11 @@
 use super::phrases::{Phrases, visible};
 use cluster::text::Utc;
 use decimals::amount::format as decimal;
-use wire::contracts::{ContractChanged, ContractState, description};
-use wire::terms::InstrumentTerms;
-use wire::{InstrumentId, Nanos, Price};
+use exchange_messages::contracts::{ContractState, description};
+use exchange_messages::event::ContractChanged;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{InstrumentId, Price};
+use wire::Nanos;
 
 impl Phrases<'_> {
     pub(super) fn list_contract(&self, terms: &InstrumentTerms, cap: Price, expiry: Nanos) -> String {

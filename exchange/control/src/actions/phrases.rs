@@ -3,25 +3,26 @@
 use super::Names;
 use cluster::text::Utc;
 use decimals::amount::format as decimal;
-use wire::auction::{Corridor, PriceControls};
-use wire::batch::{MovementId, NamedAccount};
-use wire::customers::{CustomerTerms, SessionLogin};
-use wire::keys::{ApiKey, TokenHash};
-use wire::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, MinimumValue, TickBand};
-use wire::operators::{KeepHalts, UnlessDebt};
-use wire::terms::{
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::batch::{MovementId, NamedAccount};
+use exchange_messages::customers::{CustomerTerms, SessionLogin};
+use exchange_messages::keys::{ApiKey, TokenHash};
+use exchange_messages::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, MinimumValue, TickBand};
+use exchange_messages::operators::{KeepHalts, UnlessDebt};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{
     AccountStatus, Bands, InstrumentTerms, LeadMarketMaker, MassScope, Overdraft, Permission, Phase,
     RiskLimits, SelfTrade, Trading, Transfer, Verification,
 };
-use wire::{
-    AccountId, Attachments, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId,
-    Price, Qty, SessionId,
+use exchange_messages::{
+    AccountId, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty,
 };
+use wire::{Attachments, Nanos, SessionId};
 
 /// Escapes invisible characters, with which a customer's name could disguise the text around it.
 pub(super) fn visible(text: &str) -> String {
     let show = |letter: char| {
-        if wire::strings::is_hidden(letter) {
+        if exchange_messages::strings::is_hidden(letter) {
             letter.escape_unicode().to_string()
         } else {
             letter.to_string()
@@ -75,7 +76,7 @@ impl Phrases<'_> {
         )
     }
 
-    pub(super) fn named(&self, name: wire::AccountName) -> String {
+    pub(super) fn named(&self, name: exchange_messages::AccountName) -> String {
         format!("account {}", self.string(name.to_id()))
     }
 

@@ -1,15 +1,15 @@
 //! An instrument that uses every feature which the fast path supports.
 
 use crate::flow::{BenchExchange, CLIENTS, CommandReceiver, MIDDLE, instrument_terms, limits};
-use wire::auction::{Corridor, PriceControls};
-use wire::command::{
-    Bands, Checks, DefineCurrency, DefineInstrument, DropCopy, MassScope, MoveMoney, OperatorAction,
-    SetBands, SetDropCopy, SetLimits, Transfer,
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::{
+    DefineCurrency, DefineInstrument, MoveMoney, SetBands, SetDropCopy, SetLimits,
 };
-use wire::market::BaseAsset;
-use wire::{
-    AccountId, AttachmentBuffer, Command, CurrencyCode, CurrencyId, InstrumentId, Money, Price, SessionId,
-};
+use exchange_messages::market::BaseAsset;
+use exchange_messages::terms::{Bands, Checks, DropCopy, MassScope, Transfer};
+use exchange_messages::{AccountId, Command, CurrencyCode, CurrencyId, InstrumentId, Money, Price};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, SessionId};
 
 /// Defines instrument 0 with a base asset and a price corridor. Each account has limits of its own there, and each participant a drop copy.
 pub(crate) fn set_up(venue: &mut BenchExchange) {

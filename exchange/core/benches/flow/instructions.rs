@@ -3,9 +3,9 @@
 use crate::flow::{Flow, FlowCommand};
 use crate::scenarios::{ALL_FEATURES, Scenario, mix, take};
 use exchange::Limits;
+use exchange_messages::terms::Checks;
 use std::hint::black_box;
 use std::process::{Command, Stdio, exit};
-use wire::command::Checks;
 
 /// So many ids are in use before, that the exchange loads the memory of the next commands in advance.
 const BEFORE: usize = 140_000;

@@ -1,10 +1,12 @@
 //! A recorded trading day as commands: LOBSTER's public sample of Amazon (2012-06-21), if it lies beside the repository.
 
 use crate::flow::{FlowCommand, MIDDLE};
+use exchange_messages::command::{CancelOrder, NewOrder, ReplaceOrder};
+use exchange_messages::terms::{Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Price, Qty};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use wire::command::{CancelOrder, NewOrder, ReplaceOrder, Side, Terms, TimeInForce};
-use wire::{AccountId, ClOrdId, InstrumentId, Price, Qty, SessionId};
+use wire::SessionId;
 
 /// The file of messages, if it exists.
 fn file() -> Option<PathBuf> {

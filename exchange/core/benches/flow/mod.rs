@@ -3,19 +3,22 @@
 #![allow(dead_code, unreachable_pub)]
 
 use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Sequenced};
+use exchange_messages::command::{
+    AssignSession, CancelOrder, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
+    MoveMoney, MoveShares, NewOrder, ReplaceOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+    SetLimits,
+};
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::{Checks, InstrumentTerms, Side, Terms, TimeInForce, Transfer};
+use exchange_messages::{
+    AccountId, ClOrdId, Command, CommandExtension, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId,
+    ParticipantId, ParticipantName, Price, Qty, Symbol,
+};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use wire::command::{
-    AssignSession, CancelOrder, Checks, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
-    InstrumentTerms, MoveMoney, MoveShares, NewOrder, OperatorAction, ReplaceOrder, ResetSeqNums,
-    RulesVersion, SequenceNumberRequest, SessionLogon, SetLimits, Side, Terms, TimeInForce, Transfer,
-};
-use wire::extension::{ChangeIdCheck, IdCheck};
-use wire::{
-    AccountId, Chain, ClOrdId, Command, CommandBody, CommandExtension, CurrencyCode, CurrencyId, Epoch,
-    Incarnation, InstrumentId, Money, Nanos, NodeId, OrderId, ParticipantId, ParticipantName, Position,
-    Price, Qty, Seq, SessionId, Symbol,
-};
+use wire::command::RulesVersion;
+use wire::operators::OperatorAction;
+use wire::{Chain, CommandBody, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SessionId};
 
 /// The number of sessions, and of their participants and accounts.
 pub const CLIENTS: u32 = 64;
@@ -119,7 +122,7 @@ pub trait CommandReceiver {
 
 impl CommandReceiver for BenchExchange {
     fn receive<B: CommandBody>(&mut self, body: &B) {
-        let command = Command::read(B::KIND as u8, body.as_bytes());
+        let command = Command::read(B::KIND, body.as_bytes());
         self.apply(command.expect("the kind is the body's own"));
     }
 }
@@ -163,8 +166,8 @@ pub fn set_up(instruments: u32, checks: Checks, to: &mut impl CommandReceiver) {
 }
 
 /// Risk limits that are all checked, and never reached.
-pub fn limits() -> wire::command::RiskLimits {
-    wire::command::RiskLimits {
+pub fn limits() -> exchange_messages::terms::RiskLimits {
+    exchange_messages::terms::RiskLimits {
         order_qty: Qty(1 << 39),
         order_value: Money(1 << 100),
         position: Qty(1 << 59),

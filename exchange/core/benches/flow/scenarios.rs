@@ -4,7 +4,8 @@ use crate::flow::{self, BenchExchange, CommandReceiver, Flow, FlowCommand, REALI
 use crate::thread::MatchingThread;
 use crate::{all_features, lobster};
 use exchange::Limits;
-use wire::command::{Checks, RulesVersion};
+use exchange_messages::terms::Checks;
+use wire::command::RulesVersion;
 
 /// Open orders in one busy instrument.
 const OPEN: usize = 20_000;

@@ -4,13 +4,12 @@
 use crate::flow::{CommandReceiver, FlowCommand};
 use app::to_announce;
 use exchange::{EventSink, Exchange, Limits, Replica};
+use exchange_messages::OrderId;
+use exchange_messages::extension::{ChangeIdCheck, Extended, IdCheck};
 use smallvec::SmallVec;
 use wire::event::PublishingEngine;
-use wire::extension::{ChangeIdCheck, Extended, IdCheck};
 use wire::frame::{self, Origin};
-use wire::{
-    CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, SourceSeq, Term,
-};
+use wire::{CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SourceSeq, Term};
 
 /// Frames of one cycle, as in an engine.
 const CYCLE: usize = 128;

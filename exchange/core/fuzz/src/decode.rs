@@ -1,5 +1,6 @@
 //! Arbitrary bytes: reading them never panics, and a decoded message is encoded to the same bytes.
 
+use exchange_messages::{ExchangeEvent, ExchangeFrame};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::OwnedEvent;
 use wire::event::{self, EventMetadata, PublishingEngine};
@@ -58,11 +59,11 @@ fn read(bytes: &[u8]) {
         }
     }
     if let Some(event) = Event::read(bytes).ok().filter(|event| event.compact_transfers().is_some()) {
-        let read = event.try_for_each_part(|part| Event::read(part.bytes())?.data().map(|_| ()));
+        let read = event.try_for_each_part(|part| Event::read(part.bytes())?.stored().map(|_| ()));
         return read.expect("the parts of a compact event are valid events");
     }
     if let Ok(event) = Event::read(bytes)
-        && let Ok(data) = event.data()
+        && let Ok(data) = event.stored()
     {
         event_writes_back(bytes, &event, &OwnedEvent::from(data));
     }
@@ -78,7 +79,7 @@ fn frame_writes_back(bytes: &[u8], frame: &Frame<'_>, command: &OwnedCommand) {
     };
     let mut written = [0; MAX_FRAME_LEN];
     let encoded = command.encoded();
-    let length = wire::frame::write_any(&mut written, origin, encoded.kind(), encoded.body());
+    let length = wire::frame::write_body(&mut written, origin, encoded.kind(), encoded.body());
     if frame.extension().is_some() {
         // The owned command is the body alone.
         return assert_eq!(written[FRAME_HEADER_LEN..length], bytes[FRAME_HEADER_LEN..length]);

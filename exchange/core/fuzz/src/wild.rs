@@ -1,14 +1,18 @@
 //! Arbitrary commands from bytes, with numbers of every size. Few of them make sense.
 
+use exchange_messages::command::*;
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId,
+    ParticipantId, ParticipantName, Price, Qty, Symbol, TradeId,
+};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::cl_ord_id;
 use wire::command::*;
-use wire::event::RejectReason;
-use wire::extension::{ChangeIdCheck, IdCheck};
-use wire::{
-    AccountId, AccountName, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, OrderId,
-    ParticipantId, ParticipantName, Price, Qty, ReportSeq, Rules, Seq, SessionId, Symbol, TradeId,
-};
+use wire::operators::OperatorAction;
+use wire::{Nanos, ReportSeq, Rules, Seq, SessionId};
 
 /// The number of an account that no run opens. The model does not let opened accounts trade.
 const UNOPENED: u32 = 1 << 21;

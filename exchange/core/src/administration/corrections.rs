@@ -7,13 +7,16 @@ use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount};
 use crate::orders::eviction::KnownOrder;
 use crate::orders::trades::{Trade, TradeParty};
 use crate::orders::{Addressee, Subject};
+use exchange_messages::command::{BustTrade, CorrectTrade};
+use exchange_messages::event::{
+    OrderStatus, OrderView, RejectReason, TradeBusted, TradeCorrected, TradeSide,
+};
+use exchange_messages::extension::{ExecutionChange, Extended, LastReport, OrderState};
+use exchange_messages::operators::{Debt, UnlessDebt};
+use exchange_messages::terms::{MAX_PRICE, MAX_QTY, Side};
+use exchange_messages::{AttachmentKind, ClOrdId, CommandKind, ExchangeRules, Notional, Price, Qty};
 use ledger::HoldingId;
-use wire::command::{BustTrade, CorrectTrade, OperatorAction, Side};
-use wire::event::{OrderStatus, OrderView, RejectReason, TradeBusted, TradeCorrected, TradeSide};
-use wire::extension::{ExecutionChange, Extended, LastReport, OrderState};
-use wire::operators::{Debt, UnlessDebt};
-use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{AttachmentKind, ClOrdId, CommandKind, Notional, Price, Qty};
+use wire::operators::OperatorAction;
 use zerocopy::IntoBytes;
 
 /// Price and quantity of an execution; both 0 after a bust.
@@ -185,7 +188,7 @@ impl Exchange {
     }
 
     /// Reverses both sides of a trade (`undo`) or settles them again. Returns the fees of buyer and seller.
-    fn rebook(&mut self, trade: &Trade, undo: bool) -> (wire::Money, wire::Money) {
+    fn rebook(&mut self, trade: &Trade, undo: bool) -> (exchange_messages::Money, exchange_messages::Money) {
         let market = self.instruments.existing(trade.instrument).market;
         let Trade { buyer, seller, .. } = trade;
         let bought = self.ledger.accounts.rebook_fill(

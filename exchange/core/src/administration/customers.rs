@@ -1,18 +1,22 @@
 //! Participants, accounts and sessions that operators create at runtime. The exchange assigns their ids and
 //! raises its capacity limits as needed. Since rules version 6.
 
-use crate::auctions::phases::reject_extra;
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::{MAX_HOLDINGS, MAX_PARTICIPANTS, MAX_SESSIONS};
 use crate::sessions::keys::Key;
-use wire::command::{EngineLimit, OperatorAction, Verification};
-use wire::customers::FIRST_CREATED;
-use wire::event::{ParticipantDefined, RejectReason, SessionAssigned, SessionNamed, VerificationChanged};
-use wire::extra::{CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, SetSession};
-use wire::keys::{ApiKey, TokenHash};
-use wire::{
-    AttachmentBuffer, CompId, ExtraCommandKind, InstrumentId, ParticipantId, ParticipantName, SessionId,
+use exchange_messages::command::{
+    CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, SetSession,
 };
+use exchange_messages::customers::FIRST_CREATED;
+use exchange_messages::event::{
+    ParticipantDefined, RejectReason, SessionAssigned, SessionNamed, VerificationChanged,
+};
+use exchange_messages::keys::{ApiKey, TokenHash};
+use exchange_messages::terms::{EngineLimit, Verification};
+use exchange_messages::{CommandKind, CompId, ExchangeRules, InstrumentId, ParticipantId, ParticipantName};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, SessionId};
 
 /// The holdings limit is raised automatically to provide at least this many holdings per customer.
 const HOLDINGS_PER_CUSTOMER: u32 = 4;
@@ -42,7 +46,7 @@ impl Exchange {
             });
         let participant = match checked {
             Ok(participant) => participant,
-            Err(reason) => return reject_extra(ExtraCommandKind::CreateCustomer, reason, context),
+            Err(reason) => return reject_command(CommandKind::CreateCustomer, reason, context),
         };
         self.ensure_capacity_for(EngineLimit::Participants, participant.0, MAX_PARTICIPANTS, act, context);
         if self.rules.isolates_customers() {
@@ -80,7 +84,7 @@ impl Exchange {
         let known = self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
         match known.and_then(|_| self.ledger.check_account_for(participant, account, context.attachments)) {
             Ok(()) => _ = self.ledger.open_for(participant, account, context.attachments, context.events),
-            Err(reason) => reject_extra(ExtraCommandKind::OpenAccountFor, reason, context),
+            Err(reason) => reject_command(CommandKind::OpenAccountFor, reason, context),
         }
     }
 
@@ -110,7 +114,7 @@ impl Exchange {
                 context.events.announce(&SessionNamed { session, comp_id });
                 context.events.attach(AttachmentBuffer::of(&login).get());
             }
-            Err(reason) => reject_extra(ExtraCommandKind::SetSession, reason, context),
+            Err(reason) => reject_command(CommandKind::SetSession, reason, context),
         }
     }
 

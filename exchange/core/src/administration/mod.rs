@@ -14,26 +14,29 @@ use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid, base_digits};
 use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
 use crate::sessions::MovedSession;
 use crate::sessions::drop_copies::DropCopySource;
-use ledger::Market;
-use twox_hash::XxHash3_64;
-use wire::auction::PriceControls;
-use wire::batch::MovementId;
-use wire::command::{
+use exchange_messages::auction::PriceControls;
+use exchange_messages::batch::MovementId;
+use exchange_messages::command::{
     AssignSession, BeginNumbers, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
-    DropCopy, InstrumentTerms, LogoutReason, MassScope, MoveShares, NameSession, OperatorAction, Permission,
-    ResetSession, RiskLimits, SetBands, SetDropCopy, SetLead, SetLimits, SetPermission, Transfer,
+    LogoutReason, MoveShares, NameSession, ResetSession, SetBands, SetDropCopy, SetLead, SetLimits,
+    SetPermission,
 };
-use wire::event::{
+use exchange_messages::event::{
     AccountDefined, BandsChanged, CurrencyDefined, DropCopyChanged, InstrumentDefined, LeadChanged,
     LimitsChanged, ParticipantDefined, PermissionChanged, RejectReason, SessionAssigned, SessionNamed,
     SessionReset, SharesMoved,
 };
-use wire::market::{BaseAsset, MarketTerms};
-use wire::operators::FirstFree;
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, CurrencyId, EventBody, InstrumentId,
-    Money, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId,
+use exchange_messages::market::{BaseAsset, MarketTerms};
+use exchange_messages::operators::FirstFree;
+use exchange_messages::terms::{DropCopy, InstrumentTerms, MassScope, Permission, RiskLimits, Transfer};
+use exchange_messages::{
+    AccountId, AttachmentKind, CommandKind, CompId, CurrencyId, ExchangeRules, InstrumentId, Money,
+    ParticipantId, ParticipantName, Price, Qty,
 };
+use ledger::Market;
+use twox_hash::XxHash3_64;
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, EventBody, Nanos, SessionId};
 use zerocopy::IntoBytes;
 
 /// Emits the command's success event or its rejection.

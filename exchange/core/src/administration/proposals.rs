@@ -4,9 +4,10 @@
 //! only decides whether an approval or a withdrawal came first.
 
 use crate::exchange::{CommandContext, Exchange};
+use exchange_messages::ExchangeRules;
+use exchange_messages::event::RejectReason;
 use std::collections::BTreeMap;
-use wire::event::RejectReason;
-use wire::extra::{Propose, WithdrawProposal};
+use wire::command::{Propose, WithdrawProposal};
 use wire::operators::Approval;
 use wire::{Nanos, OperatorName};
 

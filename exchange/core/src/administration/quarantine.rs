@@ -5,9 +5,10 @@ use crate::sequenced::Sequenced;
 use crate::sessions::Owner;
 use crate::sessions::rejections::sender_of;
 use app::EventSink;
-use wire::event::{AdministrationRefused, EpochStarted, GatewayOpened, RejectReason};
-use wire::keys::Agent;
-use wire::{Attachments, Command, ExtraCommand};
+use exchange_messages::event::{AdministrationRefused, EpochStarted, GatewayOpened, RejectReason};
+use exchange_messages::keys::Agent;
+use exchange_messages::{Command, ExchangeRules};
+use wire::Attachments;
 
 const REASON: RejectReason = RejectReason::Quarantined;
 
@@ -17,10 +18,10 @@ impl Exchange {
     pub(crate) fn skip_command(
         &mut self,
         input: &Sequenced<'_>,
-        attached: Attachments<'_>,
+        attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        let attached = if self.rules.has_attachments() { attached } else { Attachments::NONE };
+        let attached = if self.rules.has_attachments() { attachments } else { Attachments::NONE };
         let from = input.sender();
         let rejected =
             AdministrationRefused { kind: input.command.kind() as u8, reason: REASON, reserved: [0; 6] };
@@ -47,6 +48,20 @@ impl Exchange {
                 let (sequencer, adopted) = (start.sequencer, start.adopted);
                 events.announce(&EpochStarted { sequencer, adopted, reserved: [0; 5] });
             }
+            Command::LedgerBatch(batch) => {
+                self.execute_batch(
+                    batch,
+                    true,
+                    &mut CommandContext { attachments, ..CommandContext::new(input, events) },
+                );
+            }
+            Command::MassQuote(quote) => {
+                self.mass_quote(
+                    quote,
+                    Some(REASON),
+                    &mut CommandContext { attachments, ..CommandContext::new(input, events) },
+                );
+            }
             Command::Tick(_)
             | Command::EpochOpen(_)
             | Command::Snapshot(_)
@@ -55,23 +70,6 @@ impl Exchange {
             | Command::BeginNumbers(_)
             | Command::SessionMark(_) => {}
             _ => events.announce(&rejected),
-        }
-    }
-
-    /// Like [`Exchange::skip_command`], for an `ExtraCommand`. The command in `input` is ignored.
-    pub(crate) fn skip_extra(
-        &mut self,
-        input: &Sequenced<'_>,
-        command: ExtraCommand<'_>,
-        attachments: Attachments<'_>,
-        events: &mut EventSink,
-    ) {
-        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
-        let (kind, reason) = (command.kind() as u8, REASON);
-        match command {
-            ExtraCommand::LedgerBatch(batch) => self.execute_batch(batch, true, context),
-            ExtraCommand::MassQuote(quote) => self.mass_quote(quote, Some(reason), context),
-            _ => context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] }),
         }
     }
 }

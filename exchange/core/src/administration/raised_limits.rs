@@ -6,9 +6,13 @@ use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::Limits;
 use crate::orders::eviction;
-use wire::command::{EngineLimit, OperatorAction, RaiseLimit};
-use wire::event::{LimitRaised, RejectReason};
-use wire::{CommandKind, SessionId};
+use exchange_messages::command::RaiseLimit;
+use exchange_messages::event::{LimitRaised, RejectReason};
+use exchange_messages::keys::KeyId;
+use exchange_messages::terms::EngineLimit;
+use exchange_messages::{CommandKind, ExchangeRules};
+use wire::SessionId;
+use wire::operators::OperatorAction;
 
 /// How much of a limit is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

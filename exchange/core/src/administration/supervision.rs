@@ -10,20 +10,19 @@ use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::{BegunCancel, CancelResult};
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{Order, checks};
-use wire::attachment::KeepPhases;
-use wire::command::{
-    CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification,
-    TimeInForce, Trading, Verification,
-};
-use wire::event::{
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{CancelFor, EndDay, MassCancelFor, SetTrading, SetVerification};
+use exchange_messages::event::{
     CancelReason, DayEnded, MassCancelledFor, RejectReason, TradingChanged, TradingDayBegan,
     VerificationChanged,
 };
-use wire::extension::IdCheck;
-use wire::{
-    AccountId, AnyCommand, AttachmentBuffer, Attachments, ClOrdId, Command, CommandKind, Event, InstrumentId,
-    ParticipantId, SessionId,
+use exchange_messages::extension::IdCheck;
+use exchange_messages::terms::{MassScope, Phase, TimeInForce, Trading, Verification};
+use exchange_messages::{
+    AccountId, ClOrdId, Command, CommandKind, ExchangeRules, InstrumentId, ParticipantId,
 };
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Attachments, Event, SessionId};
 
 impl Exchange {
     /// Cancels one order, found by its session and ClOrdID.
@@ -76,7 +75,7 @@ impl Exchange {
         };
         let (body, before) = (mass_cancelled(scope, subject, begun.count, act), context.events.savepoint());
         context.events.announce(&body);
-        self.attribute_command(AnyCommand::Base(Command::MassCancelFor(command)), context);
+        self.attribute_command(Command::MassCancelFor(command), context);
         if begun.pending.is_some() {
             let result =
                 context.events.last().and_then(|last| Event::read_verified(context.events.bytes(last)).ok());

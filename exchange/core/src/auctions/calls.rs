@@ -4,10 +4,12 @@
 use crate::auctions::AuctionOutcome;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
-use wire::auction::{Call, CallReason};
-use wire::command::{OperatorAction, Phase, Side};
-use wire::event::PhaseChanged;
-use wire::{AttachmentBuffer, InstrumentId, Nanos, OperatorName, Qty, ReasonText};
+use exchange_messages::auction::{Call, CallReason};
+use exchange_messages::event::PhaseChanged;
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{InstrumentId, Qty};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Nanos, OperatorName, ReasonText};
 
 /// An auction call whose end is scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,10 +14,10 @@ use crate::orders::market_orders::further_funds;
 use crate::orders::matching::{Match, MatchSide};
 use book::Slot;
 use book::auction::{Auction, MarketOrders, Uncrossing};
+use exchange_messages::event::{AuctionUncrossed, CancelReason, Liquidity};
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, ClOrdId, ExchangeRules, InstrumentId, OrderId, Price, Qty};
 use std::collections::BTreeMap;
-use wire::command::Side;
-use wire::event::{AuctionUncrossed, CancelReason, Liquidity};
-use wire::{AccountId, ClOrdId, InstrumentId, OrderId, Price, Qty};
 
 /// The result that the auction would have if it uncrossed now.
 #[derive(Debug, Default)]

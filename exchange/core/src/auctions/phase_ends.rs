@@ -5,11 +5,11 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::orders::open_orders::OrderRecord;
 use crate::orders::{LadderKind, Order};
 use book::Slot;
-use wire::command::TimeInForce::{
+use exchange_messages::event::CancelReason;
+use exchange_messages::terms::TimeInForce::{
     AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel,
 };
-use wire::event::CancelReason;
-use wire::{ClOrdId, InstrumentId, OrderId};
+use exchange_messages::{ClOrdId, InstrumentId, OrderId};
 
 /// Walking a linked queue costs about this many times as much per order as scanning the order store
 /// sequentially.

@@ -5,10 +5,12 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::orders::LadderKind;
 use crate::orders::mass_cancel::OrderScope;
 use book::Slot;
-use wire::command::{OperatorAction, Phase, SetPhase, TimeInForce};
-use wire::event::{PhaseChanged, RejectReason};
-use wire::operators::KeepHalts;
-use wire::{CommandKind, ExtraCommandKind, InstrumentId};
+use exchange_messages::command::SetPhase;
+use exchange_messages::event::{PhaseChanged, RejectReason};
+use exchange_messages::operators::KeepHalts;
+use exchange_messages::terms::{Phase, TimeInForce};
+use exchange_messages::{CommandKind, ExchangeRules, InstrumentId};
+use wire::operators::OperatorAction;
 
 /// Whether the rulebook allows an instrument to go from phase `from` to phase `to`.
 fn is_reachable(from: Phase, to: Phase) -> bool {
@@ -170,15 +172,6 @@ impl Exchange {
 
 /// Emits the rejection of an administrative command.
 pub(crate) fn reject_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
-    let body = wire::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
+    let body = exchange_messages::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
     context.events.announce(&body);
-}
-
-/// Emits the rejection of an administrative `ExtraCommand`, a kind added in rules version 6 or later.
-pub(crate) fn reject_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
-    context.events.announce(&wire::event::AdministrationRefused {
-        kind: kind as u8,
-        reason,
-        reserved: [0; 6],
-    });
 }

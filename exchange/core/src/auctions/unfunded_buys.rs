@@ -4,9 +4,10 @@
 
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
+use exchange_messages::attachment::UnfundedBuys;
+use exchange_messages::{EventData, ExchangeEvent, ExchangeRules, InstrumentId, Qty};
 use std::collections::BTreeMap;
-use wire::attachment::UnfundedBuys;
-use wire::{AttachmentBuffer, Event, EventData, InstrumentId, Nanos, Qty};
+use wire::{AttachmentBuffer, Event, Nanos};
 
 /// How often the quantity of market buys that lack funds is recomputed for all running auctions. A periodic
 /// check is needed because any command can change an account's funds.
@@ -26,7 +27,7 @@ pub(crate) struct WatchedBuys {
 
 /// The event's instrument, if this kind of event can change the outcome of an auction.
 fn instrument_of(event: &[u8]) -> Option<InstrumentId> {
-    Some(match Event::read_verified(event).ok()?.data().ok()? {
+    Some(match Event::read_verified(event).ok()?.stored().ok()? {
         EventData::Accepted(body) => body.order.terms.instrument,
         EventData::Replaced(body) => body.order.terms.instrument,
         EventData::Cancelled(body) => body.order.terms.instrument,

@@ -2,10 +2,10 @@
 
 use crate::audit::Violation;
 use crate::exchange::Exchange;
+use exchange_messages::InstrumentId;
+use exchange_messages::contracts::ContractState;
 use ledger::signed;
 use std::collections::BTreeMap;
-use wire::InstrumentId;
-use wire::contracts::ContractState;
 
 pub(crate) fn audit_contracts(exchange: &Exchange) -> Result<(), Violation> {
     let require = |holds: bool, what| if holds { Ok(()) } else { Err(Violation::Contracts { what }) };

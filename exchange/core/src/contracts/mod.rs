@@ -12,13 +12,15 @@ use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::SLICE_TIMEOUT;
+use exchange_messages::command::{EndContract, ListContract};
+use exchange_messages::contracts::{Contract, ContractState};
+use exchange_messages::event::{CancelReason, ContractChanged, InstrumentDefined, RejectReason};
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::Phase;
+use exchange_messages::{AttachmentKind, InstrumentId, Price, contracts};
 use std::collections::BTreeSet;
-use wire::command::{OperatorAction, Phase};
-use wire::contracts::{self, Contract, ContractChanged, ContractState};
-use wire::event::{CancelReason, InstrumentDefined, RejectReason};
-use wire::extra::{EndContract, ListContract};
-use wire::market::MarketTerms;
-use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, Nanos, Price, ReportSeq, Seq, SessionId};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Nanos, Seq};
 
 /// The timers of contracts: their expiries, and the timeout of the next slice of a settlement. Snapshots store only
 /// `last_slice`, because the other fields are rebuilt from the contracts.
@@ -124,8 +126,7 @@ impl Exchange {
         let (former, pool) = self.ledger.accounts.change_contract(id, contract);
         self.contract_timers.remove(id, former);
         self.contract_timers.add(id, contract);
-        let (to, metadata) = context.events.add(SessionId(0), ReportSeq(0));
-        contracts::write_event(to, metadata, &ContractChanged { instrument: id, contract, pool, act });
+        context.events.announce(&ContractChanged { instrument: id, contract, pool, act });
     }
 
     pub(crate) fn end_contract(

@@ -10,16 +10,15 @@ use crate::orders::new_order::Admission;
 use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{LadderKind, Order};
 use book::Slot;
+use exchange_messages::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{OrderType, Terms, TimeInForce};
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, InstrumentId, Money, OrderId, Price, Qty};
 use ledger::{
     Exposure, FIRST_ACCOUNT, HoldingId, PositionKey, REDUCE_ONLY, RiskRequest, notional_value, signed,
 };
 use std::collections::BTreeMap;
-use wire::command::{OrderType, Terms, TimeInForce};
-use wire::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
-use wire::event::RejectReason;
-use wire::{
-    AccountId, AttachmentKind, Attachments, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, SessionId,
-};
+use wire::{Attachments, SessionId};
 
 /// The reduce-only orders in the books, by position and age. Derived from the orders.
 pub(crate) type ReduceOnlyOrders = BTreeMap<(PositionKey, OrderId), Slot>;
@@ -150,7 +149,7 @@ impl Exchange {
             account,
             Some(order.holding).filter(|id| *id != HoldingId::NONE),
         );
-        let largest = wire::command::RiskLimits { position: MAX_POSITION, ..Default::default() };
+        let largest = exchange_messages::terms::RiskLimits { position: MAX_POSITION, ..Default::default() };
         checks::check_risk_limits(&largest, &holding, request)?;
         let contracts = self.ledger.accounts.contracts();
         if order.limit != REDUCE_ONLY {

@@ -5,12 +5,13 @@
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
+use exchange_messages::attachment::EndOfSlice;
+use exchange_messages::command::SettleContract;
+use exchange_messages::contracts::{Contract, ContractState};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountId, InstrumentId, Price};
 use ledger::FIRST_ACCOUNT;
-use wire::attachment::EndOfSlice;
-use wire::contracts::{Contract, ContractState};
-use wire::event::RejectReason;
-use wire::extra::SettleContract;
-use wire::{AccountId, AttachmentBuffer, InstrumentId, Price, Seq, SessionId};
+use wire::{AttachmentBuffer, Seq, SessionId};
 
 impl Exchange {
     pub(crate) fn settle_contract(

@@ -9,11 +9,13 @@ use crate::orders::echoes::EchoId;
 use crate::sequenced::Sequenced;
 use app::EventSink;
 use book::Slot;
+use exchange_messages::command::{CancelOrder, ReplaceOrder};
+use exchange_messages::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
+use exchange_messages::extension::IdCheck;
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, InstrumentId, Qty};
 use ledger::{Market, RiskRequest, require, small_funds, small_value};
-use wire::command::{CancelOrder, ReplaceOrder, Side};
-use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
-use wire::extension::IdCheck;
-use wire::{ClOrdId, InstrumentId, Qty, Seq, SessionId};
+use wire::{Seq, SessionId};
 
 impl Exchange {
     /// Finds the open order whose current ClOrdID is `name`, provided that its instrument and side match the
@@ -52,7 +54,7 @@ impl Exchange {
         let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, instrument, side)?;
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
-        require!(market.is_funded() && market.phase == wire::command::Phase::Continuous);
+        require!(market.is_funded() && market.phase == exchange_messages::terms::Phase::Continuous);
         let funds = small_funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
         let withheld = self.ledger.accounts.withheld(market, order.account, side, funds, leaves)?;
 
@@ -104,7 +106,7 @@ impl Exchange {
         let own = order.terms();
         // An order on this path has no stop condition, so it does not matter which terms the request has named.
         require!(
-            is_plain(&wire::command::Terms { reserved: [0; 3], ..*terms })
+            is_plain(&exchange_messages::terms::Terms { reserved: [0; 3], ..*terms })
                 && stays(terms)
                 && is_plain(own)
                 && stays(own)

@@ -10,11 +10,12 @@ use crate::orders::trades::{Trade, TradeParty};
 use crate::sessions::Sessions;
 use app::EventSink;
 use book::Slot;
+use exchange_messages::event::{Filled, Liquidity, OrderStatus};
+use exchange_messages::extension::LastReport;
+use exchange_messages::terms::Side;
+use exchange_messages::{Money, OrderId, Price, Qty, TradeId};
 use ledger::{Accounts, BalanceId, FastFill, Ledger, Market, require, small_fee, small_funds, small_value};
-use wire::command::Side;
-use wire::event::{Filled, Liquidity, OrderStatus};
-use wire::extension::LastReport;
-use wire::{Money, OrderId, Outbound, Price, Qty, TradeId};
+use wire::Outbound;
 
 /// What both sides of a match have in common.
 #[derive(Clone, Copy)]

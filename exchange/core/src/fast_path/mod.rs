@@ -16,11 +16,10 @@ use crate::instruments::Instrument;
 use crate::orders::checks;
 use crate::sequenced::Sequenced;
 use app::EventSink;
+use exchange_messages::extension::IdCheck;
+use exchange_messages::terms::{MAX_PRICE, MAX_QTY, OrderType, Phase, Terms, TimeInForce};
+use exchange_messages::{Command, ExchangeRules, Price, Qty};
 use ledger::{Market, require};
-use wire::command::{OrderType, Phase, Terms, TimeInForce};
-use wire::extension::IdCheck;
-use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Command, Price, Qty};
 
 impl Exchange {
     /// Tries to execute a command on the fast path, and returns false if it needs the general path. The

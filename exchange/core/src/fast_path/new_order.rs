@@ -12,12 +12,13 @@ use crate::orders::{LadderKind, Order, SessionLinks};
 use crate::sequenced::Sequenced;
 use app::EventSink;
 use collections::Timer;
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::Accepted;
+use exchange_messages::extension::IdCheck;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{PostOnly, TimeInForce};
+use exchange_messages::{ExchangeRules, OrderId, ParticipantId};
 use ledger::{HoldingId, RiskRequest, require, small_funds, small_value};
-use wire::command::{NewOrder, PostOnly, TimeInForce};
-use wire::event::Accepted;
-use wire::extension::IdCheck;
-use wire::market::Fees;
-use wire::{OrderId, ParticipantId};
 
 impl Exchange {
     #[inline(never)]

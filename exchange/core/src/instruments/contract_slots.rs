@@ -2,9 +2,10 @@
 //! costs nothing more.
 
 use crate::instruments::{Instrument, Instruments};
+use exchange_messages::contracts::SYMBOL_RESERVED_FOR;
+use exchange_messages::{InstrumentId, Symbol};
 use std::collections::BTreeMap;
-use wire::contracts::SYMBOL_RESERVED_FOR;
-use wire::{InstrumentId, Nanos, Symbol};
+use wire::Nanos;
 
 /// A slot is retired after this many uses, so that no id is reused and none equals [`InstrumentId::ALL`].
 const MOST_USES: u16 = u16::MAX - 1;

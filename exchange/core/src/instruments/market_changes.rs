@@ -4,18 +4,19 @@
 //! Open orders keep their prices, quantities, time priority and fees. Ladder keys are therefore in units of
 //! the *grid*, a price step that divides both the new ticks and the prices of all open orders.
 
-use crate::auctions::phases::reject_extra;
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::checks;
 use crate::orders::mass_cancel::OrderScope;
 use book::Slot;
-use wire::command::{Phase, Terms};
-use wire::event::{CancelReason, RejectReason, VerificationChanged};
-use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{FeeTier, Fees, MAX_FEE_TIERS, MarketTerms, common_step};
-use wire::stops::StopLoss;
-use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, ParticipantId};
+use exchange_messages::command::{SetFeeTier, SetMarket};
+use exchange_messages::event::{CancelReason, RejectReason, VerificationChanged};
+use exchange_messages::market::{FeeTier, Fees, MAX_FEE_TIERS, MarketTerms, common_step};
+use exchange_messages::stops::StopLoss;
+use exchange_messages::terms::{Phase, Terms};
+use exchange_messages::{CommandKind, ExchangeRules, InstrumentId, ParticipantId};
+use wire::AttachmentBuffer;
 
 impl Exchange {
     pub(crate) fn set_market(&mut self, command: &SetMarket, context: &mut CommandContext<'_>) {
@@ -27,10 +28,10 @@ impl Exchange {
         };
         let mut terms = match changed {
             Ok(terms) if terms.is_delisted && id.is_contract() => {
-                return reject_extra(ExtraCommandKind::SetMarket, RejectReason::UnsupportedOrder, context);
+                return reject_command(CommandKind::SetMarket, RejectReason::UnsupportedOrder, context);
             }
             Ok(terms) => terms,
-            Err(reason) => return reject_extra(ExtraCommandKind::SetMarket, reason, context),
+            Err(reason) => return reject_command(CommandKind::SetMarket, reason, context),
         };
         if terms.is_delisted {
             self.cancel_without_result(OrderScope::Instrument(id), CancelReason::Operator, context, |_| true);
@@ -112,7 +113,7 @@ impl Exchange {
                 });
                 context.events.attach(AttachmentBuffer::of(&FeeTier(tier)).get());
             }
-            Err(reason) => reject_extra(ExtraCommandKind::SetFeeTier, reason, context),
+            Err(reason) => reject_command(CommandKind::SetFeeTier, reason, context),
         }
     }
 

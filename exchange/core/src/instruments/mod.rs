@@ -9,14 +9,16 @@ use crate::instruments::prices::PriceState;
 use crate::limits::{MAX_FEE, MAX_FINER_DECIMALS, MAX_PRICE_DECIMALS};
 use book::{Direction, LadderId};
 use collections::Registry;
+use exchange_messages::market::{Fees, MarketTerms};
+use exchange_messages::terms::{
+    Algorithm, Bands, Checks, InstrumentTerms, MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS, Phase, Side,
+};
+use exchange_messages::{CurrencyId, ExchangeRules, InstrumentId, ParticipantId, Price, Symbol};
 use hashbrown::HashMap;
 use ledger::Accounts;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
-use wire::command::{Algorithm, Bands, Checks, InstrumentTerms, Phase, Side};
-use wire::market::{Fees, MarketTerms};
-use wire::terms::{MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS};
-use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Rules, Symbol};
+use wire::Rules;
 
 /// The sort direction of each of an instrument's five ladders (collections of price levels): bids, offers,
 /// buy stops, sell stops, and orders for the closing auction.
@@ -212,7 +214,7 @@ impl Instrument {
             base: terms.base,
             base_digits,
             has_further_checks: terms.ticks().iter().any(|band| { band.tick } != terms.grid)
-                || terms.minimum_value != wire::Money(0),
+                || terms.minimum_value != exchange_messages::Money(0),
             has_fee_tiers: terms.fee_tiers().len() > 1,
             ..self.market
         };

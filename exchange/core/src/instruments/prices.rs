@@ -2,17 +2,18 @@
 //! Since rules version 6.
 
 use crate::auctions::calls::RunningCall;
-use crate::auctions::phases::reject_extra;
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
-use wire::attachment::LastPrice;
-use wire::auction::PriceControls;
-use wire::command::{OperatorAction, Side};
-use wire::event::{BandsChanged, RejectReason};
-use wire::extra::SetReference;
-use wire::stops::MovedStop;
-use wire::terms::MAX_PRICE;
-use wire::{AttachmentBuffer, AttachmentKind, ExtraCommandKind, InstrumentId, Price, Rules, TradeId};
+use exchange_messages::attachment::LastPrice;
+use exchange_messages::auction::PriceControls;
+use exchange_messages::command::SetReference;
+use exchange_messages::event::{BandsChanged, RejectReason};
+use exchange_messages::stops::MovedStop;
+use exchange_messages::terms::{MAX_PRICE, Side};
+use exchange_messages::{AttachmentKind, CommandKind, ExchangeRules, InstrumentId, Price, TradeId};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Rules};
 use zerocopy::IntoBytes;
 
 /// An unbounded corridor, for instruments that have none configured.
@@ -128,7 +129,7 @@ impl Exchange {
             }
             Some(_) => RejectReason::OutOfRange,
         };
-        reject_extra(ExtraCommandKind::SetReference, reason, context);
+        reject_command(CommandKind::SetReference, reason, context);
     }
 
     /// Recomputes the last and reference prices from the remaining trades, after a trade at the price

@@ -6,9 +6,9 @@
 //! age.
 
 use crate::exchange::CommandContext;
-use wire::attachment::TooOld;
-use wire::command::{Side, Terms};
-use wire::event::RejectReason;
+use exchange_messages::attachment::TooOld;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{Side, Terms};
 use wire::{AttachmentBuffer, Attachments, Nanos};
 
 /// The limit on an order's age until the log sets one.

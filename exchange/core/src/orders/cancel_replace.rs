@@ -18,14 +18,18 @@ use crate::orders::stop_conditions::{StopCondition, keep_unnamed};
 use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use book::Slot;
 use collections::{Expiry, Timer};
+use exchange_messages::attachment::{NamedOrder, TooOld};
+use exchange_messages::command::{CancelOrder, ReplaceOrder};
+use exchange_messages::contracts::ReduceOnly;
+use exchange_messages::event::{
+    CancelReason, CancelRejected, OrderStatus, RejectReason, Replaced, ResponseTo,
+};
+use exchange_messages::extension::{Extended, GatewayRefusal};
+use exchange_messages::stops::StopLoss;
+use exchange_messages::terms::{Phase, Side, Terms, TimeInForce};
+use exchange_messages::{ClOrdId, ExchangeRules, InstrumentId, OrderId, Price, Qty, RefusalText};
 use ledger::{Accounts, Exposure, FIRST_ACCOUNT, Market, RiskRequest, notional_value, required_funds};
-use wire::attachment::{NamedOrder, TooOld};
-use wire::command::{CancelOrder, Phase, ReplaceOrder, Side, Terms, TimeInForce};
-use wire::contracts::ReduceOnly;
-use wire::event::{CancelReason, CancelRejected, OrderStatus, RejectReason, Replaced, ResponseTo};
-use wire::extension::{Extended, GatewayRefusal};
-use wire::stops::StopLoss;
-use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, Qty, RefusalText, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The order that a cancel or replace request refers to.
 struct Target {

@@ -4,14 +4,16 @@
 use crate::instruments::Instrument;
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::stops::StopLoss;
+use exchange_messages::terms::{
+    InstrumentTerms, MAX_PRICE, MAX_QTY, OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce,
+};
+use exchange_messages::{ExchangeRules, Money, Price, Qty};
 use ledger::{Holding, RiskRequest, notional_value};
 use std::hint::select_unpredictable;
-use wire::command::{InstrumentTerms, OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
-use wire::event::RejectReason;
-use wire::market::MarketTerms;
-use wire::stops::StopLoss;
-use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Money, Nanos, Price, Qty, Rules};
+use wire::{Nanos, Rules};
 
 /// An instrument's terms, as known to a program that follows the event stream. With them, that program can
 /// run the engine's own checks on an order without sending the order.
@@ -114,7 +116,7 @@ pub(crate) fn is_unpriced(terms: &Terms) -> bool {
     is_unpriced_type(terms.order_type)
 }
 
-pub(crate) fn is_unpriced_type(order_type: wire::command::OrderType) -> bool {
+pub(crate) fn is_unpriced_type(order_type: exchange_messages::terms::OrderType) -> bool {
     matches!(order_type, Market | Stop)
 }
 

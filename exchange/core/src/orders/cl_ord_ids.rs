@@ -13,10 +13,11 @@
 use crate::limits::MAX_NAMES;
 use book::Slot;
 use collections::{BlockQueue, HashIndex, Vacancy};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, InstrumentId, Notional, OrderId, Qty};
 use memory::{ReservedVec, prefetch};
-use wire::command::Side;
-use wire::event::{OrderStatus, OrderView};
-use wire::{ClOrdId, InstrumentId, Notional, OrderId, Qty, Seq, SessionId};
+use wire::{Seq, SessionId};
 use zerocopy::IntoBytes;
 
 /// The prefetch distance, in records, when appending or scanning ClOrdIDs.

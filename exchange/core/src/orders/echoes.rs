@@ -1,8 +1,10 @@
 //! Reference-counted storage for orders' attachments, which are echoed in every event about the order. A
 //! trade holds references too, so that a bust can echo them after the orders have ended.
 
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::{AttachmentKind, ClOrdId};
 use wire::attachment::Attachment;
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId};
+use wire::{AttachmentBuffer, Attachments};
 
 /// A handle to the stored attachments of one order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -15,10 +15,11 @@ use crate::orders::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Evicted, M
 use crate::sessions::rejections::sender_of;
 use book::Slot;
 use collections::Vacancy;
-use wire::attachment::FirstAttempt;
-use wire::event::RejectReason;
-use wire::extension::IdCheck;
-use wire::{ClOrdId, Command, OrderId, Seq, SessionId};
+use exchange_messages::attachment::FirstAttempt;
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::IdCheck;
+use exchange_messages::{ClOrdId, Command, ExchangeRules, OrderId};
+use wire::{Seq, SessionId};
 
 /// The number of ClOrdID slots to keep free. While the oldest ClOrdIDs all belong to open orders, eviction
 /// frees nothing, yet each command consumes a slot. The headroom must last until eviction has scanned past

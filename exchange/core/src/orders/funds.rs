@@ -5,8 +5,9 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::echoes::EchoId;
 use crate::orders::{Addressee, Order, Subject};
+use exchange_messages::{AccountId, InstrumentId, Price, Qty};
 use ledger::{Accounts, FIRST_ACCOUNT, Market};
-use wire::{AccountId, EventBody, InstrumentId, Price, Qty};
+use wire::EventBody;
 
 impl Order {
     /// Recomputes an open order's reservation at a new price.

@@ -1,11 +1,12 @@
-//! Answers a client's query for an account's balances and positions; see [`wire::holdings`].
+//! Answers a client's query for an account's balances and positions; see [`exchange_messages::holdings`].
 
 use crate::exchange::{CommandContext, Exchange};
-use wire::command::MassStatusRequest;
-use wire::contracts::{ContractHolding, ContractState};
-use wire::event::{MassStatusRejected, RejectReason};
-use wire::holdings::{CashHolding, FirstHolding, MAX_HOLDINGS, NextHolding, ShareHolding};
-use wire::{AccountId, AttachmentBuffer, AttachmentKind, InstrumentId, Money, Qty};
+use exchange_messages::command::MassStatusRequest;
+use exchange_messages::contracts::{ContractHolding, ContractState};
+use exchange_messages::event::{MassStatusRejected, RejectReason};
+use exchange_messages::holdings::{CashHolding, FirstHolding, MAX_HOLDINGS, NextHolding, ShareHolding};
+use exchange_messages::{AccountId, AttachmentKind, InstrumentId, Money, Qty};
+use wire::AttachmentBuffer;
 use zerocopy::IntoBytes;
 
 /// The length of a page for an account with contracts, whose positions take more than three times the space.

@@ -10,12 +10,14 @@ use crate::orders::checks;
 use crate::orders::{LadderKind, Order, accepts};
 use book::auction::MarketOrders;
 use book::{Level, Slot};
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::{CancelReason, RejectReason};
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{
+    Algorithm, MAX_PRICE, MAX_QTY, OrderType, Phase, SelfTrade, Side, Terms, TimeInForce,
+};
+use exchange_messages::{AccountId, ClOrdId, ExchangeRules, Money, ParticipantId, Price, Qty};
 use ledger::{Market, fee, notional_value, required_funds};
-use wire::command::{Algorithm, NewOrder, OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::{CancelReason, RejectReason};
-use wire::market::Fees;
-use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{AccountId, ClOrdId, Money, ParticipantId, Price, Qty};
 
 /// A hypothetical incoming order, used to probe the book without trading.
 #[derive(Clone, Copy)]

@@ -6,10 +6,12 @@ use crate::orders::Order;
 use crate::orders::pending_cancels::{BegunCancel, CancelResult};
 use crate::orders::recent_mass_cancels::ExecutedMassCancel;
 use book::Slot;
-use wire::attachment::{CancelAfter, IdempotentCancel, OwnSwitch};
-use wire::command::{Checks, MassCancel, MassScope};
-use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
-use wire::{AccountId, Attachments, ClOrdId, InstrumentId, Nanos, OrderId, SessionId};
+use exchange_messages::attachment::{CancelAfter, IdempotentCancel, OwnSwitch};
+use exchange_messages::command::MassCancel;
+use exchange_messages::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
+use exchange_messages::terms::{Checks, MassScope};
+use exchange_messages::{AccountId, ClOrdId, ExchangeRules, InstrumentId, OrderId};
+use wire::{Attachments, Nanos, SessionId};
 
 /// Which open orders to search.
 #[derive(Clone, Copy)]

@@ -17,10 +17,11 @@ use crate::orders::stop_index::trigger_rank;
 use crate::orders::trades::{Trade, TradeParty};
 use crate::orders::{LadderKind, Order, Subject, accepts};
 use book::Slot;
-use wire::command::{Algorithm, Phase, SelfTrade, Side, TimeInForce};
-use wire::event::{CancelReason, Filled, Liquidity, OrderStatus, Restated};
-use wire::extension::LastReport;
-use wire::{ClOrdId, OrderId, Outbound, Price, Qty, TradeId};
+use exchange_messages::event::{CancelReason, Filled, Liquidity, OrderStatus, Restated};
+use exchange_messages::extension::LastReport;
+use exchange_messages::terms::{Algorithm, Phase, SelfTrade, Side, TimeInForce};
+use exchange_messages::{ClOrdId, ExchangeRules, OrderId, Price, Qty, TradeId};
+use wire::Outbound;
 
 /// What self-trade prevention decides for the incoming order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +123,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         order.ladder = LadderKind::Book;
-        let triggered = wire::event::Triggered { order: order.view };
+        let triggered = exchange_messages::event::Triggered { order: order.view };
         if !comes_in || !self.rules.triggers_report_balances() {
             return self.report_order(context, order.addressee(), &triggered);
         }
@@ -144,7 +145,7 @@ impl Exchange {
     fn interrupt_at(&mut self, order: &mut Order, market: &MatchingTerms, context: &mut CommandContext<'_>) {
         // Check the limit on open orders for a market order. It skipped that check on entry, because it was
         // not expected to rest.
-        let has_place = order.terms().order_type != wire::command::OrderType::Market
+        let has_place = order.terms().order_type != exchange_messages::terms::OrderType::Market
             || self.check_share(order.session, order.participant).is_ok();
         if order.is_immediate() || !has_place {
             self.cancel_incoming(order, market, remainder_reason(order), context);
@@ -482,7 +483,13 @@ impl Exchange {
 
     /// Builds the order's side of a trade record. The order's fill report must be the next event, because the
     /// record stores that event's number.
-    fn party(&self, order: &Order, rate: i32, fee: wire::Money, context: &CommandContext<'_>) -> TradeParty {
+    fn party(
+        &self,
+        order: &Order,
+        rate: i32,
+        fee: exchange_messages::Money,
+        context: &CommandContext<'_>,
+    ) -> TradeParty {
         let (execution, told_by) = if self.rules.corrections_change_the_orders() {
             (context.events.outbound(), LastReport::Fill)
         } else {
@@ -690,7 +697,7 @@ fn remainder_reason(order: &Order) -> CancelReason {
     if order.is_unpriced() { CancelReason::NoLiquidity } else { CancelReason::ImmediateRemainder }
 }
 
-fn fill_report(order: &Order, matched: &Match, side: &MatchSide, fee: wire::Money) -> Filled {
+fn fill_report(order: &Order, matched: &Match, side: &MatchSide, fee: exchange_messages::Money) -> Filled {
     Filled {
         order: order.view,
         last_price: matched.price,

@@ -31,12 +31,14 @@ use crate::orders::echoes::EchoId;
 use crate::orders::open_orders::OrderRecord;
 use book::{OrderStore, Slot};
 use collections::{HashIndex, Registry, Timer};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::keys::KeyId;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{Side, Terms};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Notional, OrderId, ParticipantId, Price, Qty};
 use ledger::HoldingId;
 use std::collections::BTreeMap;
-use wire::command::{Side, Terms};
-use wire::event::{OrderStatus, OrderView};
-use wire::market::Fees;
-use wire::{AccountId, ClOrdId, InstrumentId, Notional, OrderId, ParticipantId, Price, Qty, SessionId};
+use wire::SessionId;
 
 /// Whether an order with this limit would trade at this price.
 pub(crate) fn accepts(side: Side, limit: Price, price: Price) -> bool {

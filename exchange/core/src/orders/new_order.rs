@@ -21,18 +21,22 @@ use crate::orders::{LadderKind, Order, SessionLinks, accepts};
 use book::Slot;
 use cluster::planted::is_poison;
 use collections::Timer;
+use exchange_messages::attachment::{Amount, TooOld};
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::{
+    Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected,
+};
+use exchange_messages::extension::Extended;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{Checks, Permission, Phase, PostOnly, Side, Terms, TimeInForce};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, ExchangeRules, Notional, OrderId, ParticipantId, Price, Qty,
+};
 use ledger::{
     Account, Accounts, Exposure, FIRST_ACCOUNT, Holding, HoldingId, Market, RiskRequest, notional_value,
     required_funds,
 };
-use wire::attachment::{Amount, TooOld};
-use wire::command::{Checks, NewOrder, Permission, Phase, PostOnly, Side, Terms, TimeInForce};
-use wire::event::{Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected};
-use wire::extension::Extended;
-use wire::market::Fees;
-use wire::{
-    AccountId, AttachmentKind, ClOrdId, Notional, OrderId, ParticipantId, Price, Qty, Seq, SessionId,
-};
+use wire::{Seq, SessionId};
 use zerocopy::TryFromBytes;
 
 /// Why a new order is rejected.

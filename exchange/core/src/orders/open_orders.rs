@@ -7,15 +7,14 @@ use crate::orders::echoes::EchoId;
 use crate::orders::{LadderKind, Order, QuoteKey, SessionLinks};
 use book::{OrderStore, Room, Slot};
 use collections::Timer;
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Notional, OrderId, ParticipantId, Price, Qty};
 use ledger::HoldingId;
 use memory::ReservedVec;
 use std::ops::{Deref, DerefMut};
-use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::{OrderStatus, OrderView};
-use wire::market::Fees;
-use wire::{
-    AccountId, ClOrdId, InstrumentId, Nanos, Notional, OrderId, ParticipantId, Price, Qty, SessionId,
-};
+use wire::{Nanos, SessionId};
 
 /// The stored fields common to all open orders; see [`Order`] for their meaning.
 #[derive(Clone, Debug)]

@@ -6,10 +6,12 @@ use crate::orders::Order;
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::BegunCancel;
 use book::Slot;
-use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, ShortSale};
-use wire::command::MassCancel;
-use wire::event::{CancelReason, MassStatusReported, RejectReason};
-use wire::{AttachmentBuffer, ClOrdId, ParticipantId, SessionId};
+use exchange_messages::attachment::{CancelAfter, KillSwitch, NamedOrder, ShortSale};
+use exchange_messages::command::MassCancel;
+use exchange_messages::event::{CancelReason, MassStatusReported, RejectReason};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::{ClOrdId, ExchangeRules, ParticipantId};
+use wire::{AttachmentBuffer, SessionId};
 
 impl Exchange {
     /// Checks that the session may ask for all orders of its participant.

@@ -13,11 +13,13 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::{Order, accepts, checks};
 use book::Slot;
+use exchange_messages::attachment::EndOfSlice;
+use exchange_messages::event::{CancelReason, MassCancelled, MassCancelledFor};
+use exchange_messages::terms::{Phase, Terms};
+use exchange_messages::{ClOrdId, ExchangeRules, OrderId, ParticipantId};
 use std::collections::VecDeque;
-use wire::attachment::EndOfSlice;
-use wire::command::{OperatorAction, Phase, Terms};
-use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
-use wire::{AttachmentBuffer, ClOrdId, Nanos, OrderId, ParticipantId, Seq, SessionId};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Nanos, Seq, SessionId};
 
 /// A slice has this fraction of the most orders that can be open, within `SLICE_LENGTHS`.
 const SLICES_PER_BOOK: u32 = 256;

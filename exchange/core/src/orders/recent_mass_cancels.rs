@@ -5,9 +5,10 @@
 //! that are in flight together, so it keeps a few keys for each owner. A new key evicts the owner's oldest:
 //! a mass cancel is never rejected for lack of capacity.
 
+use exchange_messages::terms::MassScope;
+use exchange_messages::{ClOrdId, InstrumentId};
 use std::collections::{BTreeMap, VecDeque};
-use wire::command::MassScope;
-use wire::{ClOrdId, InstrumentId, SessionId};
+use wire::SessionId;
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// How many keys are kept for each session or API key.

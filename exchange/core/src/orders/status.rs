@@ -6,12 +6,14 @@ use crate::orders::Addressee;
 use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder};
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::{OrderScope, OwnOrders};
-use wire::command::{CancelOrder, MassScope, MassStatusRequest, NewOrder, ReplaceOrder, Side, StatusRequest};
-use wire::event::{
+use exchange_messages::command::{CancelOrder, MassStatusRequest, NewOrder, ReplaceOrder, StatusRequest};
+use exchange_messages::event::{
     DoneReported, MassStatusRejected, MassStatusReported, RejectReason, StatusRejected, StatusReported,
 };
-use wire::extension::{EndedOrder, Extended, PossibleResend};
-use wire::{ClOrdId, Command, InstrumentId, SessionId};
+use exchange_messages::extension::{EndedOrder, Extended, PossibleResend};
+use exchange_messages::terms::{MassScope, Side};
+use exchange_messages::{ClOrdId, Command, ExchangeRules, InstrumentId};
+use wire::SessionId;
 
 /// A request for the status of one order.
 pub(crate) struct StatusQuery {

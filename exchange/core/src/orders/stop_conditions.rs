@@ -10,11 +10,12 @@ use crate::orders::stop_index::IndexedOrder;
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{LadderKind, Order, accepts, checks};
 use book::Slot;
+use exchange_messages::event::{CancelReason, OrderView, RejectReason, Replaced};
+use exchange_messages::stops::{StopLoss, Trail, TrailedStop, Unnamed};
+use exchange_messages::terms::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{ClOrdId, ExchangeRules, Price, Qty};
 use ledger::{Market, required_funds};
-use wire::command::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
-use wire::stops::{StopLoss, Trail, TrailedStop, Unnamed};
-use wire::{Attachments, ClOrdId, Nanos, Price, Qty};
+use wire::{Attachments, Nanos};
 
 /// What an order has beyond its terms. At most one of the two is valid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

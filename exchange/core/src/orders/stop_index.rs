@@ -6,10 +6,10 @@
 
 use crate::orders::trailed_prices::{TrailStart, TrailedPrices};
 use book::{Slot, TrailingStops};
+use exchange_messages::stops::{MovedStop, Trail};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, OrderId, Price, TradeId};
 use std::collections::BTreeMap;
-use wire::command::Side;
-use wire::stops::{MovedStop, Trail};
-use wire::{InstrumentId, OrderId, Price, TradeId};
 
 /// Sorts the stops of a side by the order in which they trigger: buys from the lowest stop price up, and sells
 /// from the highest down.

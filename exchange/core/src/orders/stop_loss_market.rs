@@ -10,11 +10,11 @@ use crate::instruments::MatchingTerms;
 use crate::orders::matching::SweepEnd;
 use crate::orders::new_order::{Admission, new_view};
 use crate::orders::{LadderKind, Order, checks};
+use exchange_messages::event::{Accepted, CancelReason, OrderStatus};
+use exchange_messages::stops::Continued;
+use exchange_messages::terms::{Phase, Side, Terms};
+use exchange_messages::{AttachmentKind, ClOrdId, OrderId, Price, Qty};
 use ledger::{Market, required_funds};
-use wire::command::{Phase, Side, Terms};
-use wire::event::{Accepted, CancelReason, OrderStatus};
-use wire::stops::Continued;
-use wire::{AttachmentKind, ClOrdId, OrderId, Price, Qty};
 
 impl Exchange {
     /// Executes the order, whose trigger has been reported. `stop` has the terms of the equivalent plain stop.

@@ -2,11 +2,12 @@
 
 use crate::orders::echoes::EchoId;
 use collections::BlockQueue;
+use exchange_messages::event::TradeSide;
+use exchange_messages::extension::LastReport;
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, TradeId};
 use ledger::HoldingId;
-use wire::command::Side;
-use wire::event::TradeSide;
-use wire::extension::LastReport;
-use wire::{AccountId, ClOrdId, InstrumentId, Money, OrderId, Outbound, Price, Qty, SessionId, TradeId};
+use wire::{Outbound, SessionId};
 
 /// One side of a trade.
 #[derive(Clone, Copy, Debug)]

@@ -2,10 +2,10 @@
 //! price and the trades since its entry that still stand. Since rules version 10.
 
 use crate::orders::stop_index::trigger_rank;
+use exchange_messages::stops::MovedStop;
+use exchange_messages::terms::Side;
+use exchange_messages::{OrderId, Price, TradeId};
 use std::collections::BTreeMap;
-use wire::command::Side;
-use wire::stops::MovedStop;
-use wire::{OrderId, Price, TradeId};
 
 /// Where a trailing stop began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

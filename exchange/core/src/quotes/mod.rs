@@ -12,14 +12,15 @@ use crate::orders::new_order::{Arrival, new_view};
 use crate::orders::stop_conditions::StopCondition;
 use crate::orders::{Addressee, QuoteKey};
 use book::Slot;
-use wire::attachment::Attachment;
-use wire::command::{MassScope, Side, Terms};
-use wire::event::{Accepted, CancelReason, MassCancelled, RejectReason};
-use wire::extra::MassQuote;
-use wire::quotes::{
+use exchange_messages::command::MassQuote;
+use exchange_messages::event::{Accepted, CancelReason, MassCancelled, RejectReason};
+use exchange_messages::quotes::{
     QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry, Requoted,
 };
-use wire::{AttachmentKind, Attachments, ClOrdId, InstrumentId, OrderId, Price, Qty, SessionId};
+use exchange_messages::terms::{MassScope, Side, Terms};
+use exchange_messages::{AttachmentKind, ClOrdId, ExchangeRules, InstrumentId, OrderId, Price, Qty};
+use wire::attachment::Attachment;
+use wire::{Attachments, SessionId};
 use zerocopy::IntoBytes;
 
 const SIDES: [Side; 2] = [Side::Buy, Side::Sell];

@@ -4,13 +4,14 @@
 
 use crate::exchange::Exchange;
 use crate::orders::QuoteKey;
-use std::collections::{BTreeMap, BTreeSet};
-use wire::command::Side;
-use wire::extra::MassQuote;
-use wire::quotes::{
+use exchange_messages::command::MassQuote;
+use exchange_messages::quotes::{
     Protection, PullAtHalt, PullCause, PullOnDisconnect, PullReason, QuantityProtection, QuoteEntry,
 };
-use wire::{Attachments, InstrumentId, Nanos, ParticipantId, Qty, SessionId};
+use exchange_messages::terms::Side;
+use exchange_messages::{ExchangeRules, InstrumentId, ParticipantId, Qty};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::{Attachments, Nanos, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Identifies a market maker: `(participant, 0)`, or `(0, session)` for a session without a participant.

@@ -3,10 +3,11 @@
 
 use crate::exchange::{CommandContext, Exchange};
 use book::Slot;
-use wire::command::Side;
-use wire::event::CancelReason;
-use wire::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus};
-use wire::{AttachmentBuffer, ClOrdId, InstrumentId, SessionId};
+use exchange_messages::event::CancelReason;
+use exchange_messages::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus};
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, ExchangeRules, InstrumentId};
+use wire::{AttachmentBuffer, SessionId};
 
 impl Exchange {
     /// Cancels the quotes of market makers whose protection has tripped. Notifies each session that loses

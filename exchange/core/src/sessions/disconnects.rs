@@ -6,9 +6,12 @@ use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::CancelResult;
 use crate::sessions::{Owner, Session, Sessions};
 use collections::Registry;
+use exchange_messages::ExchangeRules;
+use exchange_messages::command::LogoutReason;
+use exchange_messages::event::CancelReason;
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen};
 use std::collections::BTreeMap;
-use wire::command::{CancelOnDisconnect, CancelWhen, GatewayPresence, LogoutReason, Presence};
-use wire::event::CancelReason;
+use wire::command::{GatewayPresence, Presence};
 use wire::{Nanos, Rules, SessionId};
 
 /// Whether and when a session's orders are cancelled because its client is gone.

@@ -1,12 +1,12 @@
 //! Drop copies: which sessions receive copies of the execution reports of others.
 
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{MOST_DROP_COPIES, MassScope};
+use exchange_messages::{AccountId, ParticipantId};
 use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 use std::ops::Range;
-use wire::command::MassScope;
-use wire::event::RejectReason;
-use wire::terms::MOST_DROP_COPIES;
-use wire::{AccountId, ParticipantId, SessionId};
+use wire::SessionId;
 
 /// Whose execution reports are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,22 +1,23 @@
 //! API keys, and the authorisation of *agents*: sessions that send requests on behalf of an API key or
-//! another session. See [`wire::keys`].
+//! another session. See [`exchange_messages::keys`].
 //!
 //! Keys and trust are replicated state, so a revocation takes effect at one log position, whichever gateway a
 //! request comes through.
 
-use crate::auctions::phases::reject_extra;
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::SessionOrders;
 use crate::sessions::Sessions;
 use crate::sessions::rejections::sender_of;
 use app::EventSink;
 use collections::Registry;
+use exchange_messages::command::{CreateKey, RevokeKey, TrustSession};
+use exchange_messages::event::{RejectReason, SessionAssigned};
+use exchange_messages::keys::{ApiKey, KeyId, LogonToken, Scopes, TokenHash, Trusted};
+use exchange_messages::{Command, CommandKind, ExchangeRules, ParticipantId};
 use smallvec::{SmallVec, smallvec};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::event::{RejectReason, SessionAssigned};
-use wire::extra::{CreateKey, RevokeKey, TrustSession};
-use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash, Trusted};
-use wire::{AttachmentBuffer, Command, ExtraCommandKind, Nanos, ParticipantId, Rules, SessionId};
+use wire::{AttachmentBuffer, Nanos, Rules, SessionId};
 
 /// The maximum number of API keys that a participant can create in 24 hours. Creation is rate-limited because
 /// a key's id and memory are never reclaimed.
@@ -219,21 +220,21 @@ impl Exchange {
         });
         match created {
             Ok(key) => self.sessions.announce_key(key, context.events),
-            Err(reason) => reject_extra(ExtraCommandKind::CreateKey, reason, context),
+            Err(reason) => reject_command(CommandKind::CreateKey, reason, context),
         }
     }
 
     pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
         match self.sessions.keys.revoke(command.key) {
             Ok(()) => self.sessions.announce_key(command.key, context.events),
-            Err(reason) => reject_extra(ExtraCommandKind::RevokeKey, reason, context),
+            Err(reason) => reject_command(CommandKind::RevokeKey, reason, context),
         }
     }
 
     pub(crate) fn trust_session(&mut self, command: &TrustSession, context: &mut CommandContext<'_>) {
         let TrustSession { session, token, .. } = *command;
         if self.sessions.get(session).is_none() || !self.rules.has_api_keys() {
-            return reject_extra(ExtraCommandKind::TrustSession, RejectReason::OutOfRange, context);
+            return reject_command(CommandKind::TrustSession, RejectReason::OutOfRange, context);
         }
         let trusted = &mut self.sessions.keys.trusted;
         match token {

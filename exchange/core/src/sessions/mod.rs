@@ -18,19 +18,18 @@ use crate::sessions::keys::Keys;
 use crate::sink;
 use app::EventSink;
 use collections::Registry;
+use exchange_messages::attachment::ConfirmedReport;
+use exchange_messages::batch::Step;
+use exchange_messages::command::{
+    MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark,
+};
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::event::{MoneyTransferred, PositionSettled, RejectReason, SessionNumbers};
+use exchange_messages::{AccountId, CompId, EventKind, ExchangeEvent, ExchangeRules, ParticipantId};
 pub(crate) use ledger::MovedSession;
 use std::collections::BTreeMap;
-use wire::attachment::ConfirmedReport;
-use wire::batch::Step;
-use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
-use wire::contracts::PositionSettled;
-use wire::customers::SessionLogin;
-use wire::event::MoneyTransferred;
-use wire::event::{CopyOf, RejectReason, SessionNumbers};
-use wire::{
-    AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId, ParticipantId,
-    ReportSeq, Rules, SessionId,
-};
+use wire::event::CopyOf;
+use wire::{Attachments, Event, EventBody, Incarnation, Nanos, NodeId, ReportSeq, Rules, SessionId};
 
 /// The gateway instance through which a session is logged on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -153,13 +152,15 @@ impl Session {
 }
 
 /// Whether events of this kind are consumed by the gateway and never forwarded to the client.
-const fn is_for_gateways(kind: EventKind) -> bool {
+const fn is_for_gateways(kind: u8) -> bool {
     matches!(
-        kind,
-        EventKind::SessionOpened
-            | EventKind::SessionClosed
-            | EventKind::SessionNumbers
-            | EventKind::SessionReset
+        EventKind::of(kind),
+        Some(
+            EventKind::SessionOpened
+                | EventKind::SessionClosed
+                | EventKind::SessionNumbers
+                | EventKind::SessionReset
+        )
     )
 }
 
@@ -509,7 +510,7 @@ impl Sessions {
                 // Some events are meant only for the gateway and never reach the client. If all earlier
                 // events have been delivered, count such an event as delivered too.
                 if let Some(delivery) = &mut entry.told
-                    && is_for_gateways(B::KIND)
+                    && const { is_for_gateways(B::KIND) }
                     && delivery.report == before
                 {
                     delivery.report = entry.last_report;
@@ -542,8 +543,7 @@ impl Sessions {
             entry.last_report = entry.last_report.next();
             entry.last_report
         });
-        let (to, metadata) = events.add(session, report);
-        wire::contracts::write_event(to, metadata, body);
+        events.emit(session, report, body);
         events.attach(attached);
         self.send_drop_copies(events, session, Some(&(body.account, owner)));
     }
@@ -641,7 +641,7 @@ impl Sessions {
     ) {
         let Some(original) = events.last() else { return };
         let executed = || {
-            let data = Event::read_verified(events.bytes(original)).and_then(|event| event.data());
+            let data = Event::read_verified(events.bytes(original)).and_then(|event| event.stored());
             Some((data.ok()?.execution()?, self.participant(session)))
         };
         let Some((account, participant)) = settled.copied().or_else(executed) else { return };

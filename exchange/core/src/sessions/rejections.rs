@@ -3,15 +3,16 @@
 
 use crate::exchange::Exchange;
 use app::EventSink;
-use wire::command::{
+use exchange_messages::command::{
     CancelOrder, MassCancel, MassStatusRequest, NewOrder, OpenAccount, ReplaceOrder, ResolveHold,
     ResolveSent, SendMoney, StatusRequest, TransferLegs, TransferMoney,
 };
-use wire::event::{
+use exchange_messages::event::{
     CancelRejected, MassCancelRejected, MassStatusRejected, OrderStatus, OrderView, RejectReason, Rejected,
     ResponseTo, StatusRejected, TransferRejected,
 };
-use wire::{Attachments, Command, Notional, OrderId, Qty, Seq, SessionId};
+use exchange_messages::{Command, Notional, OrderId, Qty};
+use wire::{Attachments, Seq, SessionId};
 
 /// The session and MsgSeqNum of a client's request; `None` for other commands.
 pub(crate) fn sender_of(command: &Command<'_>) -> Option<(SessionId, u32)> {

@@ -4,9 +4,10 @@
 use crate::exchange::Exchange;
 use collections::records;
 use collections::sections::{SectionError, read_record, read_section, write_section};
+use exchange_messages::Symbol;
 use ledger::Section;
 use std::io::{self, Read, Write};
-use wire::{Nanos, Seq, Symbol};
+use wire::{Nanos, Seq};
 use zerocopy::IntoBytes;
 
 records! {

@@ -4,12 +4,13 @@ use crate::exchange::Exchange;
 use crate::instruments::base_digits;
 use collections::records;
 use collections::sections::{SectionError, read_record, read_section, write_section};
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::market::{Fees, MarketTerms, WHOLE_VALUE};
+use exchange_messages::{InstrumentId, OrderId};
 use ledger::Section;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use wire::customers::SessionLogin;
-use wire::market::{Fees, MarketTerms, WHOLE_VALUE};
-use wire::{AttachmentBuffer, Attachments, InstrumentId, OrderId, SessionId};
+use wire::{AttachmentBuffer, Attachments, SessionId};
 use zerocopy::IntoBytes;
 
 records! {

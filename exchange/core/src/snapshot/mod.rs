@@ -21,15 +21,15 @@ use crate::orders::echoes::EchoId;
 use crate::orders::trades::TradeParty;
 use collections::records;
 use collections::sections::{Flag, SectionError};
+use exchange_messages::event::OrderView;
+use exchange_messages::extension::LastReport;
+use exchange_messages::terms::{CancelOnDisconnect, InstrumentTerms, MassScope, Side};
+use exchange_messages::{
+    AccountId, ClOrdId, CompId, InstrumentId, Money, Notional, OrderId, ParticipantId, Price, Qty, TradeId,
+};
 use ledger::HoldingId;
 use std::io;
-use wire::command::{CancelOnDisconnect, InstrumentTerms, MassScope, Side};
-use wire::event::OrderView;
-use wire::extension::LastReport;
-use wire::{
-    AccountId, ClOrdId, CompId, Epoch, Incarnation, InstrumentId, Money, Nanos, NodeId, Notional, OrderId,
-    Outbound, ParticipantId, Price, Qty, ReportSeq, Rules, Seq, SessionId, TradeId,
-};
+use wire::{Epoch, Incarnation, Nanos, NodeId, Outbound, ReportSeq, Rules, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The latest version of the encoding. Each version adds sections to the previous one. A state is written in

@@ -17,12 +17,13 @@ use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
 use book::Slot;
 use collections::Timer;
 use collections::sections::{Flag, SectionError, read_record, read_section};
+use exchange_messages::event::OrderStatus;
+use exchange_messages::{ExchangeRules, OrderId, Qty};
 use hashbrown::HashMap;
 use ledger::{HoldingId, Section};
 use rustc_hash::FxBuildHasher;
 use std::io::Read;
-use wire::event::OrderStatus;
-use wire::{Nanos, OrderId, Qty, Seq};
+use wire::{Nanos, Seq};
 
 impl Exchange {
     /// Restores the state from a snapshot. `self` must be a new exchange, and supplies the preallocated memory.

@@ -4,9 +4,9 @@ use crate::exchange::Exchange;
 use crate::orders::trailed_prices::TrailStart;
 use collections::records;
 use collections::sections::{SectionError, read_record, read_section, write_section};
+use exchange_messages::{OrderId, Price, TradeId};
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use wire::{OrderId, Price, TradeId};
 use zerocopy::IntoBytes;
 
 records! {

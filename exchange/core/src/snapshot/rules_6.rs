@@ -9,16 +9,16 @@ use crate::sessions::keys::Key;
 use book::Slot;
 use collections::records;
 use collections::sections::{Flag, SectionError, read_record, read_section, write_section};
+use exchange_messages::auction::PriceControls;
+use exchange_messages::keys::{ApiKey, TokenHash};
+use exchange_messages::quotes::Protection;
+use exchange_messages::terms::{MAX_PRICE, Side};
+use exchange_messages::{InstrumentId, OrderId, ParticipantId, Price, TradeId};
 use ledger::Section;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use wire::attachment::MAX_RETURNED_LEN;
-use wire::auction::PriceControls;
-use wire::command::Side;
-use wire::keys::{ApiKey, TokenHash};
-use wire::quotes::Protection;
-use wire::terms::MAX_PRICE;
-use wire::{Attachments, InstrumentId, Nanos, OrderId, ParticipantId, Price, SessionId, TradeId};
+use wire::{Attachments, Nanos, SessionId};
 use zerocopy::IntoBytes;
 
 records! {

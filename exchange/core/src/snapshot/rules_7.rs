@@ -5,9 +5,10 @@ use crate::exchange::Exchange;
 use crate::quotes::protection::GroupState;
 use collections::records;
 use collections::sections::{Flag, SectionError, once, read_section, write_section};
+use exchange_messages::{InstrumentId, ParticipantId, Qty};
 use ledger::Section;
 use std::io::{self, Read, Write};
-use wire::{InstrumentId, Nanos, OperatorName, ParticipantId, Qty, SessionId};
+use wire::{Nanos, OperatorName, SessionId};
 
 records! {
     ProposalRecord { id: u64, until: Nanos, by: OperatorName, kind: u8, is_withdrawn: Flag, }

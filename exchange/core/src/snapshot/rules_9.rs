@@ -6,11 +6,12 @@ use crate::orders::pending_cancels::{CancelResult, PendingCancel};
 use crate::orders::stop_index::trigger_rank;
 use collections::records;
 use collections::sections::{SectionError, read_section, write_section};
+use exchange_messages::event::{CancelReason, MassCancelled, MassCancelledFor};
+use exchange_messages::terms::MassScope;
+use exchange_messages::{OrderId, Price};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
-use wire::command::MassScope;
-use wire::event::{CancelReason, MassCancelled, MassCancelledFor};
-use wire::{AttachmentBuffer, Attachments, Nanos, OrderId, Price, ReportSeq, Seq, SessionId};
+use wire::{AttachmentBuffer, Attachments, Nanos, ReportSeq, Seq, SessionId};
 
 records! {
     ConfirmedRecord { session: SessionId, report: ReportSeq, }

@@ -13,11 +13,12 @@ use crate::sessions::disconnects::CancelOnDisconnectState;
 use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
 use book::Slot;
 use collections::sections::write_section;
+use exchange_messages::event::OrderStatus;
+use exchange_messages::extension::LastReport;
+use exchange_messages::{ExchangeRules, InstrumentId};
 use ledger::Section;
 use std::io::{self, Write};
-use wire::event::OrderStatus;
-use wire::extension::LastReport;
-use wire::{Digest, Incarnation, InstrumentId, Nanos, NodeId, SessionId};
+use wire::{Digest, Incarnation, Nanos, NodeId, SessionId};
 use zerocopy::IntoBytes;
 
 /// The details of a closed order. Returns `None` for other ClOrdIDs, and for orders restored from snapshot

@@ -2,20 +2,19 @@
 
 use Side::{Buy, Sell};
 use exchange::Exchange;
+use exchange_messages::command::{LogoutReason, ResetSeqNums, SessionLogon, SessionLogout, SetPhase};
+use exchange_messages::event::{CancelReason, OrderStatus};
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen, OrderType, Phase, Side, TimeInForce};
+use exchange_messages::{OrderId, Price};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, define, logon,
     order, with_terms,
 };
-use wire::Rules;
-use wire::command::{
-    CancelOnDisconnect, CancelWhen, GatewayOpen, GatewayPresence, LogoutReason, OperatorAction, OrderType,
-    Phase, Presence, ResetSeqNums, SessionLogon, SessionLogout, SetPhase, Side, Tick, TimeInForce,
-};
-use wire::event::{CancelReason, OrderStatus};
-use wire::extra::ResetTime;
-use wire::{Incarnation, Nanos, NodeId, OrderId, Price, SessionId};
+use wire::command::{GatewayOpen, GatewayPresence, Presence, ResetTime, Tick};
+use wire::operators::OperatorAction;
+use wire::{Incarnation, Nanos, NodeId, Rules, SessionId};
 
 const ELSEWHERE: NodeId = NodeId(11);
 
@@ -151,7 +150,7 @@ fn clients_of_a_lost_gateway_count_as_disconnected() {
 fn orders_of_every_kind_are_cancelled_by_their_numbers_in_every_phase() {
     let (mut venue, first) = venue(CancelWhen::Gone, 0);
     let mut hers = vec![first];
-    let kinds: [fn(&mut wire::command::Terms); 4] = [
+    let kinds: [fn(&mut exchange_messages::terms::Terms); 4] = [
         |terms| terms.time_in_force = TimeInForce::GoodTillCancel,
         |terms| (terms.order_type, terms.stop_price) = (OrderType::Stop, Price(150)),
         |terms| terms.time_in_force = TimeInForce::AtTheClose,

@@ -2,17 +2,19 @@
 
 use Side::{Buy, Sell};
 use exchange::Exchange;
+use exchange_messages::command::{
+    AssignSession, BustTrade, DefineAccount, DefineParticipant, NewOrder, SetDropCopy, StatusRequest,
+};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{DropCopy, MassScope, Side};
+use exchange_messages::{AccountId, ClOrdId, ParticipantId, ParticipantName, TradeId};
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, cancel, define, logon, order,
     reason, rejected,
 };
-use wire::command::{
-    AssignSession, BustTrade, DefineAccount, DefineParticipant, DropCopy, MassScope, NewOrder,
-    OperatorAction, SetDropCopy, Side, StatusRequest,
-};
-use wire::event::RejectReason;
-use wire::{AccountId, ClOrdId, Outbound, ParticipantId, ParticipantName, ReportSeq, SessionId, TradeId};
+use wire::operators::OperatorAction;
+use wire::{Outbound, ReportSeq, SessionId};
 
 /// The session that receives copies.
 const CAROL: SessionId = SessionId(3);

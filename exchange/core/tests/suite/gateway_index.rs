@@ -1,6 +1,7 @@
 //! A gateway computes its index of client order ids from the events alone. It must have the ids that the rulebook calls
 //! used, after every kind of command.
 
+use exchange_messages::ClOrdId;
 use identifiers::{Directory, DiskFile, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -8,7 +9,7 @@ use std::collections::BTreeSet;
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::event::{self, PublishingEngine};
-use wire::{ClOrdId, Event, Rules, Seq, SessionId};
+use wire::{Event, Rules, Seq, SessionId};
 
 /// So small that files are written and merged all the time.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 100, waiting_tables: 8, filter_bytes: 1 << 12 };

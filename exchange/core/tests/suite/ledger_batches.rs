@@ -1,6 +1,14 @@
 //! Ledger batches (docs/internals/ledger.md, sections 8 and 9): examples, and properties that hold whatever the single operations do.
 
 use exchange::{Exchange, Limits};
+use exchange_messages::batch::*;
+use exchange_messages::command::{
+    DefineCurrency, LedgerBatch, MoveAccount, MoveMoney, SetAccountStatus, SetLedgerRights, TransferLegs,
+};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, Overdraft, TransferLeg, TransferMode};
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -9,16 +17,9 @@ use test_exchange::support::{
     TestVenue, account_name, act, cl_ord_id, funds, lines, venue_with_limits,
 };
 use wire::attachment::Attachment;
-use wire::batch::*;
-use wire::command::{
-    self, AccountStatus, AmountRule, DefineCurrency, HoldAction, MoveAccount, MoveMoney, Overdraft,
-    SetAccountStatus, Tick, TransferLeg, TransferLegs, TransferMode,
-};
-use wire::extension::LedgerIdCheck;
-use wire::extra::{LedgerBatch, SetLedgerRights};
+use wire::command::Tick;
 use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, CurrencyCode, CurrencyId,
-    ExtraCommandBody, Frame, MAX_FRAME_LEN, Money, Nanos, Outbound, ParticipantId, Seq, SessionId, frame,
+    AttachmentBuffer, Attachments, CommandBody, Frame, MAX_FRAME_LEN, Nanos, Outbound, Seq, SessionId, frame,
 };
 use zerocopy::IntoBytes;
 
@@ -37,7 +38,7 @@ struct Op {
 impl Op {
     fn new<B: ActionBody>(body: &B) -> Self {
         Self {
-            kind: B::KIND,
+            kind: B::ACTION,
             body: body.as_bytes().to_vec(),
             attached: AttachmentBuffer::default(),
             is_linked: false,
@@ -152,10 +153,10 @@ impl Books {
         self.0.replica.machine()
     }
 
-    fn stamp<B: ExtraCommandBody>(&mut self, body: &B, attached: Attachments<'_>) -> Vec<u8> {
+    fn stamp<B: CommandBody>(&mut self, body: &B, attached: Attachments<'_>) -> Vec<u8> {
         let mut bytes = [0; MAX_FRAME_LEN];
         let length =
-            frame::write_any(&mut bytes, Log::origin(GATEWAY, INCARNATION), B::KIND as u8, body.as_bytes());
+            frame::write_body(&mut bytes, Log::origin(GATEWAY, INCARNATION), B::KIND, body.as_bytes());
         let mut bytes = bytes[..length].to_vec();
         frame::attach(&mut bytes, attached);
         self.0.log.stamp_frame(bytes)
@@ -218,7 +219,7 @@ impl Books {
     }
 
     fn deposit(&mut self, name: &str, currency: CurrencyId, amount: i128, id: Option<&str>) -> Vec<String> {
-        let (direction, amount) = (command::Transfer::Deposit, Money(amount));
+        let (direction, amount) = (exchange_messages::terms::Transfer::Deposit, Money(amount));
         let body = MoveMoney { account: AccountId(0), currency, direction, reserved: 0, amount, act: act() };
         let mut attached = AttachmentBuffer::of(&NamedAccount { name: account_name(name) });
         id.iter().for_each(|id| attached.add(&MovementId { id: cl_ord_id(id) }));

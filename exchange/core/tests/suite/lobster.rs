@@ -5,11 +5,13 @@
 //! replayed from the start would drift away; each single change can be checked.
 
 use exchange::{EventSink, Exchange, Limits, Sequenced};
+use exchange_messages::command::{CancelOrder, NewOrder, ReplaceOrder};
+use exchange_messages::terms::{Side, TimeInForce};
+use exchange_messages::{ClOrdId, Command, InstrumentId, Price, Qty};
 use std::path::{Path, PathBuf};
 use test_exchange::support;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, cancel, define, logon, order, replace};
-use wire::command::{CancelOrder, NewOrder, ReplaceOrder, Side, TimeInForce};
-use wire::{Chain, ClOrdId, Command, Epoch, InstrumentId, Nanos, Position, Price, Qty, Seq};
+use wire::{Chain, Epoch, Nanos, Position, Seq};
 
 const DEPTH: usize = 5;
 /// The data does not contain what comes up from below level five.

@@ -2,18 +2,22 @@
 //! positions.
 
 use exchange::Limits;
+use exchange_messages::command::{
+    AssignSession, CreateCustomer, OpenAccountFor, SetMaxOrderAge, TransferMoney, VoidHold,
+};
+use exchange_messages::customers::FIRST_CREATED;
+use exchange_messages::keys::{Scopes, TokenHash};
+use exchange_messages::terms::{TransferMode, Verification};
+use exchange_messages::{ParticipantId, ParticipantName};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::naive::Fault;
 use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
 use test_exchange::support::{GATEWAY, INCARNATION, account_name, act, cl_ord_id, open_account, transfer};
-use wire::command::{AssignSession, RulesVersion, TransferMode, TransferMoney, Verification};
-use wire::customers::FIRST_CREATED;
-use wire::extra::{AuditNote, CreateCustomer, OpenAccountFor, SetMaxOrderAge, VoidHold};
-use wire::keys::{Scopes, TokenHash};
+use wire::command::{AuditNote, RulesVersion};
 use wire::operators::ClusterRequest;
-use wire::{Nanos, ParticipantId, ParticipantName, Rules, SessionId};
+use wire::{Nanos, Rules, SessionId};
 
 /// Limits that are reached all the time.
 const TIGHT: Limits = Limits { resting_orders: 14, names: 140, holdings: 12, trades: 5, ..WORLD };

@@ -3,6 +3,10 @@
 //! The reserved memory must suffice. A last test shows that the counter notices growth beyond it.
 
 use exchange::{LOOKAHEAD, Limits};
+use exchange_messages::command::NewOrder;
+use exchange_messages::extension::{Extended, IdCheck};
+use exchange_messages::terms::{Side, TimeInForce};
+use exchange_messages::{AccountId, CommandKind, ExchangeFrame, InstrumentId, OrderId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair};
@@ -11,9 +15,8 @@ use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, TestVenue, cancel, define, logon, order, replace, with_terms,
 };
 use testing::allocations::{self, CountingAllocator};
-use wire::command::{NewOrder, RulesVersion, Side, Tick, TimeInForce};
-use wire::extension::{Extended, IdCheck};
-use wire::{AccountId, CommandKind, Digest, Frame, InstrumentId, OrderId, Rules, SessionId};
+use wire::command::{RulesVersion, Tick};
+use wire::{Digest, Frame, Rules, SessionId};
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;

@@ -1,16 +1,16 @@
 //! Quarantined commands are answered, and change nothing else.
 
+use exchange_messages::command::{EndDay, LogoutReason, MassCancel, ReplaceOrder, SessionLogout};
+use exchange_messages::event::{OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::terms::{MassScope, Side};
+use exchange_messages::{AccountId, OrderId, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, GATEWAY, INCARNATION, OwnedEvent, SentEvent, TestVenue, cancel, define, logon,
     mass_status, order, sent_events, status,
 };
-use wire::command::{
-    EndDay, LogoutReason, MassCancel, MassScope, Quarantine, ReplaceOrder, RulesVersion, SessionLogout, Side,
-    Snapshot, SnapshotReason, Tick,
-};
-use wire::event::{OrderStatus, RejectReason, ResponseTo};
-use wire::{AccountId, CommandBody, Frame, OrderId, Qty, ReportSeq, Rules, SessionId};
+use wire::command::{Quarantine, RulesVersion, Snapshot, SnapshotReason, Tick};
+use wire::{CommandBody, Frame, ReportSeq, Rules, SessionId};
 
 /// Skips this command.
 fn skip<B: CommandBody>(venue: &mut TestVenue, body: &B) -> Vec<SentEvent> {
@@ -93,7 +93,7 @@ fn a_quarantined_administrative_command_is_refused_and_changes_nothing() {
         assert_eq!((*session, body.reason), (to, RejectReason::Quarantined));
         body.kind
     };
-    let events = skip(&mut venue, &define(wire::InstrumentId(2), b"BETA"));
+    let events = skip(&mut venue, &define(exchange_messages::InstrumentId(2), b"BETA"));
     assert_eq!(refused(&events, SessionId(0)), 0x40);
     let events = skip(&mut venue, &RulesVersion { rules: Rules(exchange::RULES.0 + 1), reserved: [0; 4] });
     assert_eq!(refused(&events, SessionId(0)), 0x03, "unknown rules can be skipped too");
@@ -103,7 +103,7 @@ fn a_quarantined_administrative_command_is_refused_and_changes_nothing() {
     assert_eq!(skip(&mut venue, &Tick {}), []);
     assert_eq!(skip(&mut venue, &Snapshot { why: SnapshotReason::Asked, reserved: [0; 7] }), []);
     assert_eq!(venue.replica.machine().digest(), before);
-    assert!(venue.replica.machine().instrument(wire::InstrumentId(2)).is_none());
+    assert!(venue.replica.machine().instrument(exchange_messages::InstrumentId(2)).is_none());
 }
 
 #[test]

@@ -1,23 +1,24 @@
 //! Mass quotes and market-maker protection.
 
 use exchange::Exchange;
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::MassQuote;
+use exchange_messages::command::*;
+use exchange_messages::event::RejectReason;
+use exchange_messages::quotes::{
+    EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteAnswer,
+    QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry, reported_id,
+};
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, AttachmentKind, CommandKind, EventData, ExchangeEvent, InstrumentId, Price, Qty,
+};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::*;
 use wire::attachment::Attachment;
-use wire::auction::{Corridor, PriceControls};
-use wire::command::*;
-use wire::event::RejectReason;
-use wire::extra::MassQuote;
-use wire::quotes::{
-    EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteAnswer,
-    QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry, reported_id,
-};
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, Event, EventData, ExtraCommandKind, InstrumentId,
-    MAX_FRAME_LEN, Nanos, Price, Qty, Rules, SessionId,
-};
+use wire::{AttachmentBuffer, Event, MAX_FRAME_LEN, Nanos, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 const OTHER: InstrumentId = InstrumentId(2);
@@ -77,10 +78,10 @@ fn stamp_with(
     mut attached: AttachmentBuffer,
 ) -> Vec<u8> {
     let mut bytes = [0; MAX_FRAME_LEN];
-    let length = wire::frame::write_any(
+    let length = wire::frame::write_body(
         &mut bytes,
         Log::origin(GATEWAY, INCARNATION),
-        ExtraCommandKind::MassQuote as u8,
+        CommandKind::MassQuote as u8,
         command.as_bytes(),
     );
     let mut bytes = bytes[..length].to_vec();
@@ -125,7 +126,7 @@ fn last_events(venue: &TestVenue) -> Vec<String> {
         wire::event::set_publisher(&mut bytes, wire::event::PublishingEngine::default());
         let event = Event::read(&bytes).unwrap();
         let attached = event.attachments();
-        let (order, what) = match event.data().unwrap() {
+        let (order, what) = match event.stored().unwrap() {
             EventData::Accepted(body) => (body.order, "accepted".to_owned()),
             EventData::Restated(body) => (body.order, "reduced".to_owned()),
             EventData::Cancelled(body) => (body.order, "cancelled".to_owned()),
@@ -401,7 +402,10 @@ fn random_quotes_keep_the_invariants_also_after_a_restart() {
             let mut sink = exchange::EventSink::with_capacity(8);
             // The numbers of quotes follow from those of events.
             (1..venue.replica.outbound().0).for_each(|_| {
-                sink.announce(&wire::event::RulesActivated { rules: Rules(6), reserved: [0; 4] });
+                sink.announce(&exchange_messages::event::RulesActivated {
+                    rules: Rules(6),
+                    reserved: [0; 4],
+                });
             });
             execute(&mut copy, &wire::Frame::read(&frame).unwrap(), &mut sink);
             venue.apply(&frame);

@@ -1,17 +1,17 @@
 //! Rules 4: limits are raised while the exchange runs, and a new exchange has them from its log.
 
 use exchange::{EventSink, Exchange, Limits, Replica};
+use exchange_messages::command::*;
+use exchange_messages::extension::{Extended, LedgerIdCheck};
+use exchange_messages::terms::*;
+use exchange_messages::{AccountId, CurrencyCode, CurrencyId, InstrumentId, ParticipantId, ParticipantName};
 use test_exchange::support::venue_under;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, HOUSE, LIMITS, TestVenue, VAULT, account_name, act, define, funds, lines, logon,
     open_account, order, transfer, venue_with_limits,
 };
 use wire::command::*;
-use wire::extension::{Extended, LedgerIdCheck};
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, ParticipantName, Rules, Seq,
-    SessionId,
-};
+use wire::{Nanos, Rules, Seq, SessionId};
 
 const REFUSED: [&str; 1] = ["refused: OutOfRange"];
 
@@ -85,7 +85,7 @@ fn each_raised_limit_gives_room_for_more() {
         currency: CurrencyId(200),
         direction: Transfer::Deposit,
         reserved: 0,
-        amount: wire::Money(77),
+        amount: exchange_messages::Money(77),
         act: act(),
     };
     venue.run(&deposit);

@@ -1,19 +1,20 @@
 //! Replicas of one log are identical, and a replica refuses frames that do not follow its log.
 
 use app::{Decoded, Divergence, EventSink, Executor, MARK_EVERY, MARKS_KEPT, Replica};
+use exchange_messages::command::{AssignSession, DefineCurrency, DefineParticipant, MoveMoney, OpenAccount};
+use exchange_messages::event::RulesActivated;
+use exchange_messages::terms::{Side, Transfer};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, ExchangeFrame, Money, ParticipantId, ParticipantName,
+};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, EUR, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, cancel, define, logon, order, transfer,
 };
-use wire::command::{
-    AssignSession, DefineCurrency, DefineParticipant, MoveMoney, OpenAccount, OperatorAction, RulesVersion,
-    Side, Tick, Transfer,
-};
-use wire::event::{self, PublishingEngine, RulesActivated};
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, Epoch, Frame, FrameError, Money, NodeId, Outbound,
-    ParticipantId, ParticipantName, Position, Rules, Seq, Term,
-};
+use wire::command::{RulesVersion, Tick};
+use wire::event::PublishingEngine;
+use wire::operators::OperatorAction;
+use wire::{Epoch, Frame, FrameError, NodeId, Outbound, Position, Rules, Seq, Term, event};
 
 /// Frames of a short trading session.
 fn frames(log: &mut Log) -> Vec<Vec<u8>> {
@@ -172,7 +173,7 @@ fn the_sender_of_events_does_not_change_the_digest() {
 struct Skewed(u32);
 
 impl Executor for Skewed {
-    type Command<'a> = Option<wire::Command<'a>>;
+    type Command<'a> = Option<exchange_messages::Command<'a>>;
 
     fn decode<'a>(frame: &Frame<'a>) -> Self::Command<'a> {
         frame.command().ok()
@@ -183,7 +184,7 @@ impl Executor for Skewed {
         decoded: &Decoded<'_, Self::Command<'_>>,
         events: &mut EventSink,
     ) -> Result<(), Divergence> {
-        if let Some(wire::Command::RulesVersion(command)) = decoded.command {
+        if let Some(exchange_messages::Command::RulesVersion(command)) = decoded.command {
             let rules = Rules({ command.rules }.0 + self.0);
             events.announce(&RulesActivated { rules, reserved: [0; 4] });
         }
@@ -286,7 +287,7 @@ fn a_clone_continues_like_the_original() {
 struct PanicsAtSeven(u32);
 
 impl Executor for PanicsAtSeven {
-    type Command<'a> = Option<wire::Command<'a>>;
+    type Command<'a> = Option<exchange_messages::Command<'a>>;
 
     fn decode<'a>(frame: &Frame<'a>) -> Self::Command<'a> {
         frame.command().ok()
@@ -297,7 +298,7 @@ impl Executor for PanicsAtSeven {
         decoded: &Decoded<'_, Self::Command<'_>>,
         events: &mut EventSink,
     ) -> Result<(), Divergence> {
-        if let Some(wire::Command::RulesVersion(command)) = decoded.command {
+        if let Some(exchange_messages::Command::RulesVersion(command)) = decoded.command {
             self.0 += 1;
             assert!(self.0 < 7, "six is the most");
             events.announce(&RulesActivated { rules: command.rules, reserved: [0; 4] });

@@ -1,14 +1,15 @@
 //! Accounts: ownership, funds, settlement, fees, limits and permissions.
 
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{Checks, OrderType, Permission, Phase, Side, Transfer};
+use exchange_messages::{AccountId, InstrumentId, Price, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, LIMITS, SAVINGS, TestVenue, VAULT, cancel, for_account, funds, lines, order,
     reason, rejected, replace, risk, venue_with, venue_with_limits, with_terms,
 };
 use wire::Rules;
-use wire::command::{Checks, NewOrder, OrderType, Permission, Phase, Side, Transfer};
-use wire::event::RejectReason;
-use wire::{AccountId, InstrumentId, Price, Qty};
 
 use Side::{Buy, Sell};
 use Transfer::{Deposit, Withdrawal};
@@ -150,7 +151,7 @@ fn a_waiting_stop_withholds_its_funds() {
         with_terms(buy("s", 20, 150), |t| (t.order_type, t.stop_price) = (OrderType::StopLimit, Price(120)));
     venue.send(&stop);
     assert_eq!(venue.cash(SAVINGS).1, 306_000);
-    venue.send(&support::mass_cancel(ALICE, "x", wire::command::MassScope::Session));
+    venue.send(&support::mass_cancel(ALICE, "x", exchange_messages::terms::MassScope::Session));
     assert_eq!(venue.cash(SAVINGS), (10 * TEN, 0));
 }
 
@@ -192,7 +193,7 @@ fn the_limits_of_an_account_are_checked_in_their_order() {
     let mut venue = venue_with(risk);
     venue.limits(SAVINGS, |l| {
         l.order_qty = Qty(50);
-        l.order_value = wire::Money(4_000);
+        l.order_value = exchange_messages::Money(4_000);
         l.position = Qty(60);
         l.day_volume = Qty(80);
         l.open_orders = 2;
@@ -233,10 +234,10 @@ fn the_day_volume_counts_both_sides_and_is_reset_at_the_end_of_the_day() {
 #[test]
 fn general_limits_apply_to_instruments_without_limits_of_their_own() {
     let mut venue = venue_with(risk);
-    let all = wire::command::SetLimits {
+    let all = exchange_messages::command::SetLimits {
         account: SAVINGS,
-        instrument: wire::InstrumentId::ALL,
-        limits: wire::command::RiskLimits { order_qty: Qty(20), ..Default::default() },
+        instrument: exchange_messages::InstrumentId::ALL,
+        limits: exchange_messages::terms::RiskLimits { order_qty: Qty(20), ..Default::default() },
         act: support::act(),
     };
     assert_eq!(venue.run(&all), ["LimitsChanged"]);
@@ -260,13 +261,13 @@ fn account_checks_follow_those_of_the_order_in_a_fixed_order() {
     let mut venue = funded();
     venue.limits(SAVINGS, |l| l.order_qty = Qty(10));
     venue.send(&sell("s", 10, 300));
-    let post = with_terms(buy("a", 20, 500), |t| t.post_only = wire::command::PostOnly::Yes);
+    let post = with_terms(buy("a", 20, 500), |t| t.post_only = exchange_messages::terms::PostOnly::Yes);
     let ask = |venue: &mut TestVenue, order: NewOrder| rejected(&venue.send(&order)).0;
     assert_eq!(ask(&mut venue, for_account(AccountId(9), post)), RejectReason::UnknownAccount);
     assert_eq!(ask(&mut venue, for_account(VAULT, post)), RejectReason::AccountNotPermitted);
-    venue.kill_switch(support::HOUSE, wire::command::Trading::Stopped);
+    venue.kill_switch(support::HOUSE, exchange_messages::terms::Trading::Stopped);
     assert_eq!(ask(&mut venue, post), RejectReason::ParticipantStopped);
-    venue.kill_switch(support::HOUSE, wire::command::Trading::Allowed);
+    venue.kill_switch(support::HOUSE, exchange_messages::terms::Trading::Allowed);
     assert_eq!(ask(&mut venue, post), RejectReason::OrderQtyLimit);
     venue.limits(SAVINGS, |_| {});
     assert_eq!(ask(&mut venue, post), RejectReason::InsufficientFunds);

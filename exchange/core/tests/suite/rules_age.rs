@@ -1,15 +1,16 @@
 //! Orders that have waited too long on their way to the log.
 
 use exchange::Exchange;
+use exchange_messages::attachment::TooOld;
+use exchange_messages::command::{SetDropCopy, SetMaxOrderAge};
+use exchange_messages::terms::{DropCopy, InstrumentTerms, MassScope, Side, Transfer};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ALICE, BOB, CALENDAR, CAROL, GATEWAY, INCARNATION, LIMITS, SAVINGS, TestVenue, act, cancel, for_account,
     funds, lines, mass_cancel, order, replace, venue_under, venue_with,
 };
-use wire::attachment::TooOld;
-use wire::command::{DropCopy, InstrumentTerms, MassScope, SetDropCopy, Side, Transfer};
+use wire::command::ResetTime;
 use wire::event::{self, PublishingEngine};
-use wire::extra::{ResetTime, SetMaxOrderAge};
 use wire::{Event, Nanos, Rules};
 
 const LIMIT: Nanos = Nanos::from_millis(2_000);

@@ -1,14 +1,15 @@
 //! Phases and auctions: which orders each phase accepts, the auction price, and what happens to unfilled orders.
 
+use exchange_messages::command::{NewOrder, SetPhase};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{OrderType, Phase, Side, TimeInForce};
+use exchange_messages::{InstrumentId, Price, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, cl_ord_id, for_account, order, reason, replace,
     venue_with, with_terms,
 };
-use wire::Rules;
-use wire::command::{NewOrder, OrderType, Phase, SetPhase, Side, TimeInForce};
-use wire::event::RejectReason;
-use wire::{InstrumentId, Nanos, Price, Qty};
+use wire::{Nanos, Rules};
 
 use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
 use Side::{Buy, Sell};

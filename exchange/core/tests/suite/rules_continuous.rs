@@ -1,15 +1,16 @@
 //! Continuous trading by price and time: matching, cancel, replace, and the rejection of invalid orders.
 
 use exchange::Limits;
+use exchange_messages::command::{NewOrder, ReplaceOrder};
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::terms::{OrderType, Side, TimeInForce};
+use exchange_messages::{ClOrdId, InstrumentId, Notional, OrderId, Price, Qty, TradeId};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, book, cancel,
     cancel_rejected, cl_ord_id, define, order, reason, rejected, replace, replace_with_terms, with_terms,
 };
-use wire::Rules;
-use wire::command::{NewOrder, OrderType, ReplaceOrder, Side, TimeInForce};
-use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason, ResponseTo};
-use wire::{ClOrdId, InstrumentId, NodeId, Notional, OrderId, Price, Qty, SessionId, TradeId};
+use wire::{NodeId, Rules, SessionId};
 
 use Side::{Buy, Sell};
 

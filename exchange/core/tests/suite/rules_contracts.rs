@@ -3,23 +3,25 @@
 mod scale;
 
 use exchange::{EventSink, Exchange, Limits, Replica};
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{
+    DefineAccount, EndContract, EndDay, ListContract, MoveAccount, NewOrder, NextSlice, SetAccountStatus,
+    SetMarket, SettleContract,
+};
+use exchange_messages::contracts::{ContractPosition, ContractState, ReduceOnly};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::Side::{Buy, Sell};
+use exchange_messages::terms::{AccountStatus, OrderType, Overdraft, Side, Transfer};
+use exchange_messages::{AccountId, AttachmentKind, InstrumentId, Money, Price, Qty, Symbol};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, EUR, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, OwnedExtension, SAVINGS,
     SentEvent, TestVenue, VAULT, account_name, act, lines, open_account, order, reason, replace,
     replace_with_terms, venue_under, with_terms,
 };
-use wire::attachment::KeepPhases;
-use wire::command::Side::{Buy, Sell};
-use wire::command::{
-    AccountStatus, DefineAccount, EndDay, MoveAccount, NewOrder, OrderType, Overdraft, SetAccountStatus,
-    Side, Tick, Transfer,
-};
-use wire::contracts::{ContractPosition, ContractState, ReduceOnly};
-use wire::event::RejectReason;
-use wire::extra::{EndContract, ListContract, NextSlice, SetMarket, SettleContract};
-use wire::market::Fees;
-use wire::{AccountId, AttachmentKind, InstrumentId, Money, Nanos, Price, Qty, Rules, SessionId, Symbol};
+use wire::command::Tick;
+use wire::{Nanos, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// A cent, in the smallest unit of the venue's euro.
@@ -387,9 +389,15 @@ fn the_largest_prices_and_sizes_are_paid_exactly() {
 
 #[test]
 fn the_largest_order_at_the_largest_scale_is_rejected_without_an_overflow() {
-    let (mut market, currency) = (Market::unlisted(exchange::RULES, LIMITS), wire::CurrencyId(2));
-    let code = wire::CurrencyCode::new(b"WEI").unwrap();
-    market.venue.send(&wire::command::DefineCurrency { currency, decimals: 14, reserved: [0; 5], code });
+    let (mut market, currency) =
+        (Market::unlisted(exchange::RULES, LIMITS), exchange_messages::CurrencyId(2));
+    let code = exchange_messages::CurrencyCode::new(b"WEI").unwrap();
+    market.venue.send(&exchange_messages::command::DefineCurrency {
+        currency,
+        decimals: 14,
+        reserved: [0; 5],
+        code,
+    });
     assert_eq!(market.list(&ListContract { cap: Price(1 << 40), currency, ..listing("HUGE") }).len(), 2);
     market.set_fees(1_000_000, 1_000_000);
     for (side, price) in [(Buy, (1 << 40) - 1), (Buy, 1 << 39), (Sell, 1)] {

@@ -1,12 +1,13 @@
 //! The end of the day in an exchange that never closes, and mass cancels with an idempotency key.
 
+use exchange_messages::InstrumentId;
+use exchange_messages::attachment::{IdempotentCancel, KeepPhases};
+use exchange_messages::command::{EndDay, MassCancel};
+use exchange_messages::terms::{MassScope, Phase, Side, TimeInForce, Transfer};
 use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, for_account, funds, lines, mass_cancel, order,
     venue_with, with_terms,
 };
-use wire::InstrumentId;
-use wire::attachment::{IdempotentCancel, KeepPhases};
-use wire::command::{EndDay, MassCancel, MassScope, Phase, Side, TimeInForce, Transfer};
 
 fn end_day(venue: &mut TestVenue) -> Vec<String> {
     lines(&venue.send_with(&EndDay { act: act() }, &KeepPhases(1)))

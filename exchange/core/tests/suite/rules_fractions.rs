@@ -2,13 +2,16 @@
 
 use Side::{Buy, Sell};
 use exchange::Exchange;
+use exchange_messages::command::{MoveShares, NewOrder};
+use exchange_messages::terms::{InstrumentTerms, Side, Transfer};
+use exchange_messages::{CurrencyId, Qty};
 use test_exchange::support::venue_under;
 use test_exchange::support::{
     ALICE, BOB, EUR, LIMITS, OTHER, SAVINGS, TestVenue, VAULT, act, define, for_account, funds, lines, order,
     venue_with,
 };
-use wire::command::{InstrumentTerms, MoveShares, NewOrder, RulesVersion, Side, Transfer};
-use wire::{CurrencyId, Qty, Rules};
+use wire::Rules;
+use wire::command::RulesVersion;
 
 fn rules(venue: &mut TestVenue, rules: u32) {
     assert_eq!(venue.run(&RulesVersion { rules: Rules(rules), reserved: [0; 4] }), ["RulesActivated"]);
@@ -69,7 +72,7 @@ fn a_currency_must_be_as_fine_as_the_value() {
 }
 
 fn no_currency(terms: &mut InstrumentTerms) {
-    (terms.currency, terms.checks) = (CurrencyId(0), wire::command::Checks::None);
+    (terms.currency, terms.checks) = (CurrencyId(0), exchange_messages::terms::Checks::None);
 }
 
 /// The byte that has the decimals was free before, and an instrument keeps what it was then.

@@ -1,15 +1,17 @@
 //! Client order ids in bounded memory, and the room for open orders.
 
 use exchange::Limits;
+use exchange_messages::OrderId;
+use exchange_messages::command::*;
+use exchange_messages::event::{OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::extension::{ChangeIdCheck, EndedOrder, Extended, IdCheck, PossibleResend, Resent};
+use exchange_messages::terms::*;
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, LIMITS, OwnedEvent, OwnedExtension, SentEvent, TestVenue, accepted, act, cancel,
     cancel_rejected, cl_ord_id, order, reason, rejected, replace, status, venue_with_limits, with_terms,
 };
-use wire::command::*;
-use wire::event::{OrderStatus, RejectReason, ResponseTo};
-use wire::extension::{ChangeIdCheck, EndedOrder, Extended, IdCheck, PossibleResend, Resent};
-use wire::{CommandBody, OrderId, Seq, SessionId};
+use wire::{CommandBody, Seq, SessionId};
 
 use Side::{Buy, Sell};
 
@@ -199,7 +201,7 @@ fn a_trade_is_busted_although_its_orders_are_forgotten() {
         Some(OwnedExtension::Execution(change)) => ({ change.order.cum }.0, change.order.status),
         other => panic!("{other:?}"),
     };
-    let bust = |trade| BustTrade { trade: wire::TradeId(trade), act: act() };
+    let bust = |trade| BustTrade { trade: exchange_messages::TradeId(trade), act: act() };
     assert_eq!(state(&venue.send(&bust(1))), (0, OrderStatus::Cancelled));
     let busted = venue.send(&bust(2));
     assert_eq!(state(&busted), (0, OrderStatus::New), "the open order is found by its number");
@@ -234,7 +236,7 @@ fn one_participant_gets_half_of_the_room_and_there_is_always_some_for_others() {
     // What others leave is free for all.
     venue.send(&support::mass_cancel(BOB, "m", MassScope::Session));
     // A change of phase reports the remaining slices.
-    venue.go_through(&[wire::command::Phase::Halted, wire::command::Phase::Continuous]);
+    venue.go_through(&[exchange_messages::terms::Phase::Halted, exchange_messages::terms::Phase::Continuous]);
     assert_eq!(fill_up(&mut venue, SessionId(4), "f").0, 9);
     let immediate = with_terms(order(ALICE, "ioc", Buy, 10, 100), |t| {
         t.time_in_force = TimeInForce::ImmediateOrCancel;

@@ -1,5 +1,9 @@
 //! The rules of the ledger (docs/internals/ledger.md) by example.
 
+use exchange_messages::command::*;
+use exchange_messages::extension::{Extended, LedgerIdCheck};
+use exchange_messages::terms::*;
+use exchange_messages::{AccountId, CurrencyId, Money};
 use test_exchange::support;
 use test_exchange::support::venue_under;
 use test_exchange::support::{
@@ -7,8 +11,7 @@ use test_exchange::support::{
     funds, hold, lines, open_account, resolve, transfer,
 };
 use wire::command::*;
-use wire::extension::{Extended, LedgerIdCheck};
-use wire::{AccountId, CurrencyId, Money, Nanos, Rules, Seq, SessionId};
+use wire::{Nanos, Rules, Seq, SessionId};
 
 /// Alice and Carol belong to one participant, Bob to another. Wallets `alice` (with 1000) and `bob` are open.
 fn ledger() -> TestVenue {
@@ -436,7 +439,7 @@ fn rules_3_have_the_ledger_rules_4_other_clusters_and_rules_5_accounts_that_move
 #[test]
 fn a_currency_has_up_to_18_decimals_from_rules_6_on() {
     let mut venue = ledger_under(Rules(5), LIMITS);
-    let (currency, code) = (CurrencyId(2), wire::CurrencyCode::new(b"ETH").unwrap());
+    let (currency, code) = (CurrencyId(2), exchange_messages::CurrencyCode::new(b"ETH").unwrap());
     let define = |decimals| DefineCurrency { currency, decimals, reserved: [0; 5], code };
     assert_eq!(venue.run(&define(13)), ["refused: OutOfRange"]);
     venue.run(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
@@ -444,7 +447,7 @@ fn a_currency_has_up_to_18_decimals_from_rules_6_on() {
     assert_eq!(venue.run(&define(18)), ["CurrencyDefined"]);
     // The value of the largest order must fit 128 bits.
     for (price_decimals, expected) in [(5, "refused: InstrumentRefused"), (6, "InstrumentDefined")] {
-        let mut terms = support::define(wire::InstrumentId(2), b"FINE").terms;
+        let mut terms = support::define(exchange_messages::InstrumentId(2), b"FINE").terms;
         funds(&mut terms);
         (terms.currency, terms.price_decimals) = (currency, price_decimals);
         assert_eq!(venue.run(&DefineInstrument { terms }), [expected]);

@@ -1,12 +1,13 @@
 //! Allocation among the orders of one price: lead market maker and pro rata.
 
+use exchange_messages::command::SetLead;
+use exchange_messages::terms::{Algorithm, LeadMarketMaker, SelfTrade, Side};
+use exchange_messages::{ParticipantId, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, HOUSE, SAVINGS, TestVenue, VAULT, cl_ord_id, for_account, order, venue_with,
     with_terms,
 };
-use wire::command::{Algorithm, LeadMarketMaker, SelfTrade, SetLead, Side};
-use wire::{ParticipantId, Qty};
 
 use Side::{Buy, Sell};
 

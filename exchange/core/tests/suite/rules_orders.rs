@@ -1,14 +1,16 @@
 //! Order types and instructions: stops, icebergs, times in force, post only, minimum quantity, self-trade prevention, protection
 //! prices.
 
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{ParticipantId, Price, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, HOUSE, SAVINGS, TestVenue, VAULT, cancel, cl_ord_id, for_account, order, reason,
     replace, replace_with_terms, venue_with, with_terms,
 };
-use wire::command::{NewOrder, OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::RejectReason;
-use wire::{Nanos, ParticipantId, Price, Qty};
+use wire::Nanos;
 
 use OrderType::{Limit, Market, Stop, StopLimit};
 use Side::{Buy, Sell};
@@ -422,7 +424,8 @@ fn a_decrement_reduces_the_hidden_quantity_of_an_iceberg_first() {
 #[test]
 fn sessions_without_a_participant_have_no_self_trade_prevention() {
     let mut venue = plain();
-    let without_participant = wire::command::AssignSession { session: ALICE, participant: ParticipantId(0) };
+    let without_participant =
+        exchange_messages::command::AssignSession { session: ALICE, participant: ParticipantId(0) };
     venue.send(&without_participant);
     venue.send(&order(ALICE, "one", Sell, 10, 100));
     let command = with_terms(order(ALICE, "two", Buy, 10, 100), |t| t.self_trade = SelfTrade::CancelBoth);

@@ -1,18 +1,19 @@
 //! Rules 6: auction prices, calls that end by themselves, corridors, halts, busts, and what market buys cost.
 
+use exchange_messages::attachment::{Amount, ShortSale};
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::{EndDay, NewOrder, SetBands, SetPhase, SetReference};
+use exchange_messages::terms::{
+    Bands, InstrumentTerms, OrderType, Phase, SelfTrade, Side, TimeInForce, Transfer,
+};
+use exchange_messages::{Money, Price, Qty};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ACME, ALICE, BOB, CALENDAR, CAROL, SAVINGS, TestVenue, VAULT, act, cl_ord_id, for_account, funds, lines,
     order, venue_with, with_terms,
 };
-use wire::attachment::{Amount, ShortSale};
-use wire::auction::{Corridor, PriceControls};
-use wire::command::{
-    Bands, EndDay, InstrumentTerms, NewOrder, OrderType, Phase, SelfTrade, SetBands, SetPhase, Side, Tick,
-    TimeInForce, Transfer,
-};
-use wire::extra::SetReference;
-use wire::{Event, Money, Nanos, Price, Qty};
+use wire::command::Tick;
+use wire::{Event, Nanos};
 
 use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction};
 use Side::{Buy, Sell};

@@ -1,15 +1,16 @@
 //! Large mass cancels, which are reported in slices.
 
 use exchange::Limits;
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{EndDay, NextSlice, SetMarket};
+use exchange_messages::market::Delisted;
+use exchange_messages::terms::{MassScope, Phase, PostOnly, Side, Trading};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{
     ACME, ALICE, BOB, GATEWAY, HOUSE, INCARNATION, LIMITS, TestVenue, act, cancel, lines, mass_cancel,
     mass_cancel_for, order, replace, venue_with_limits, with_terms,
 };
-use wire::attachment::KeepPhases;
-use wire::command::{EndDay, MassScope, Phase, PostOnly, Side, Tick, Trading};
-use wire::extra::{NextSlice, SetMarket};
-use wire::market::Delisted;
+use wire::command::Tick;
 use wire::{Nanos, Seq};
 
 /// A venue with slices of four orders, in which Alice has bid 100 - 5n with her order `a{n}`, for n up to 9. She has

@@ -1,13 +1,15 @@
 //! Order status requests.
 
+use exchange_messages::command::*;
+use exchange_messages::event::OrderStatus;
+use exchange_messages::terms::*;
+use exchange_messages::{ClOrdId, InstrumentId, Qty};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, OwnedEvent, SAVINGS, SentEvent, TestVenue, accepted, act, cancel, cl_ord_id, for_account,
     mass_status, order, replace, status, venue_with,
 };
-use wire::command::*;
-use wire::event::OrderStatus;
-use wire::{ClOrdId, InstrumentId, Qty, SessionId};
+use wire::SessionId;
 
 use Side::{Buy, Sell};
 

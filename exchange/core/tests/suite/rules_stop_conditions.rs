@@ -1,12 +1,14 @@
 //! Stop-losses on limit orders, and trailing stops. `model` compares all other cases with the naive exchange.
 
+use exchange_messages::Price;
+use exchange_messages::command::NewOrder;
+use exchange_messages::stops::{StopLoss, Trail, Unnamed};
+use exchange_messages::terms::{OrderType, Phase, Side, TimeInForce, Transfer};
 use test_exchange::support::{
     ALICE, BOB, CAROL, LIMITS, SAVINGS, TestVenue, VAULT, cancel, for_account, funds, lines, order, replace,
     venue_under, venue_with, with_terms,
 };
-use wire::command::{NewOrder, OrderType, Phase, Side, TimeInForce, Transfer};
-use wire::stops::{StopLoss, Trail, Unnamed};
-use wire::{Price, Rules};
+use wire::Rules;
 
 /// Trades a lot at `price`, and returns the events that follow the trade's own three.
 fn trade(venue: &mut TestVenue, price: i64) -> Vec<String> {

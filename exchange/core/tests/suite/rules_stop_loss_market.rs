@@ -1,15 +1,16 @@
 //! Rules 10: a stop-loss without a limit trades exactly as a plain stop does, also in an auction.
 
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::SetBands;
+use exchange_messages::stops::StopLoss;
+use exchange_messages::terms::{Bands, OrderType, Phase, Side, Transfer};
+use exchange_messages::{Price, Qty};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, for_account, funds, lines, order, venue_with,
     with_terms,
 };
-use wire::auction::{Corridor, PriceControls};
-use wire::command::{Bands, OrderType, Phase, SetBands, Side, Transfer};
-use wire::stops::StopLoss;
-use wire::{Price, Qty};
 
 /// A market at 100 with a corridor of 5%, in which Bob has plenty of everything. Alice has 10 shares and `money`.
 fn market(money: i128) -> TestVenue {

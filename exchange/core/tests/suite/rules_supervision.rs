@@ -1,17 +1,19 @@
 //! Operators' commands: mass cancels, the kill switch, busts and corrections, the end of the day, and invalid definitions.
 
+use exchange_messages::command::*;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, InstrumentId, OrderId, ParticipantId, ParticipantName, Price, Qty,
+    Symbol,
+};
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, EUR, HOUSE, LIMITS, SAVINGS, TestVenue, VAULT, act, cancel, cl_ord_id,
     for_account, funds, lines, mass_cancel, mass_cancel_for, order, reason, rejected, replace, venue_with,
     venue_with_limits, with_terms,
 };
-use wire::command::*;
-use wire::event::RejectReason;
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, OrderId, ParticipantId, ParticipantName, Price, Qty,
-    SessionId, Symbol,
-};
+use wire::SessionId;
 
 use Side::{Buy, Sell};
 
@@ -156,7 +158,7 @@ fn traded() -> TestVenue {
 #[test]
 fn a_bust_returns_money_shares_and_fees_and_is_reported_to_the_buyer_first() {
     let mut venue = traded();
-    let events = venue.send(&BustTrade { trade: wire::TradeId(1), act: act() });
+    let events = venue.send(&BustTrade { trade: exchange_messages::TradeId(1), act: act() });
     assert_eq!(lines(&events), ["b busted, fee 7200", "s busted, fee 3600", "BandsChanged"]);
     assert_eq!((events[0].session, events[1].session), (ALICE, BOB));
     assert_eq!((venue.cash(SAVINGS), venue.cash(VAULT)), ((1_000_000, 0), (0, 0)));
@@ -173,9 +175,10 @@ fn a_bust_returns_money_shares_and_fees_and_is_reported_to_the_buyer_first() {
 fn an_account_can_be_in_debt_after_a_bust() {
     let mut venue = traded();
     venue.money(VAULT, Transfer::Withdrawal, 356_400);
-    let (bust, before) = (BustTrade { trade: wire::TradeId(1), act: act() }, venue.cash(SAVINGS));
+    let (bust, before) =
+        (BustTrade { trade: exchange_messages::TradeId(1), act: act() }, venue.cash(SAVINGS));
     assert_eq!(
-        lines(&venue.send_with(&bust, &wire::operators::UnlessDebt(1))),
+        lines(&venue.send_with(&bust, &exchange_messages::operators::UnlessDebt(1))),
         ["refused: InsufficientFunds"]
     );
     assert_eq!((venue.cash(SAVINGS), venue.cash(VAULT), venue.position(SAVINGS)), (before, (0, 0), 40));
@@ -353,7 +356,10 @@ fn bands_lead_and_limits_are_refused_with_their_reasons() {
         assert_eq!(venue.run(&command), [format!("refused: {why}")]);
     }
     assert_eq!(venue.limits(AccountId(9), |_| {}), ["refused: UnknownAccount"]);
-    assert_eq!(venue.limits(SAVINGS, |l| l.order_value = wire::Money(-1)), ["refused: OutOfRange"]);
+    assert_eq!(
+        venue.limits(SAVINGS, |l| l.order_value = exchange_messages::Money(-1)),
+        ["refused: OutOfRange"]
+    );
     let limits = SetLimits {
         account: SAVINGS,
         instrument: InstrumentId(7),
@@ -383,7 +389,7 @@ fn money_in_a_currency_that_does_not_exist_is_refused() {
         currency: CurrencyId(3),
         direction: Transfer::Deposit,
         reserved: 0,
-        amount: wire::Money(5),
+        amount: exchange_messages::Money(5),
         act: act(),
     };
     assert_eq!(venue.run(&command), ["refused: UnknownCurrency"]);

@@ -1,16 +1,17 @@
 //! Ownership of sessions, report numbers, and the cluster's own commands.
 
 use exchange::Owner;
+use exchange_messages::command::{LogoutReason, ResetSeqNums, SessionLogout};
+use exchange_messages::event::{OrderStatus, RejectReason};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, Price};
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, book, cancel,
     cancel_rejected, define, logon, order, reason, rejected, replace,
 };
-use wire::command::{
-    EpochStart, GatewayOpen, LogoutReason, MAX_LOGGERS, ResetSeqNums, RulesVersion, SessionLogout, Side, Tick,
-};
-use wire::event::{OrderStatus, RejectReason};
-use wire::{Chain, Epoch, Incarnation, InstrumentId, NodeId, Price, ReportSeq, Seq, SessionId};
+use wire::command::{EpochStart, GatewayOpen, MAX_LOGGERS, RulesVersion, Tick};
+use wire::{Chain, Epoch, Incarnation, NodeId, ReportSeq, Seq, SessionId};
 
 use Side::{Buy, Sell};
 

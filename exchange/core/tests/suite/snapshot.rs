@@ -2,6 +2,7 @@
 
 use exchange::snapshot::SNAPSHOT_VERSION;
 use exchange::{EventSink, Exchange, Limits, SnapshotError};
+use exchange_messages::{Command, ExchangeFrame};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
@@ -9,7 +10,7 @@ use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
-use wire::{Command, Event, Frame, ReportSeq, Rules, SessionId};
+use wire::{Event, Frame, ReportSeq, Rules, SessionId};
 
 /// Few client order ids are remembered.
 const FORGETFUL: Limits = Limits { names: 300, resting_orders: 60, ..WORLD };

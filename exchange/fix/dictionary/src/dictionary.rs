@@ -7,10 +7,11 @@
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::{decimal, tags, timestamp};
+use exchange_messages::attributes;
+use exchange_messages::attributes::{Attribute, ValueType};
 use fast_path::FastPathFields;
-use wire::attributes::{self, Attribute, ValueType};
 
-/// A list of an order message's tags: these, and those of the [optional attributes](wire::attributes).
+/// A list of an order message's tags: these, and those of the [optional attributes](exchange_messages::attributes).
 macro_rules! with_attributes {
     ($($tag:literal),+ $(,)?) => {
         &const { super::append_attributes::<{ [$($tag),+].len() + super::ATTRIBUTE_TAGS }>(&[$($tag),+]) }

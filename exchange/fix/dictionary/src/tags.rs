@@ -11,7 +11,7 @@ macro_rules! tags {
         pub fn name(tag: u32) -> Option<&'static str> {
             match tag {
                 $($tag => Some($word),)*
-                _ => Some(wire::attributes::Attribute::of_tag(tag)?.fix?.1),
+                _ => Some(exchange_messages::attributes::Attribute::of_tag(tag)?.fix?.1),
             }
         }
     };

@@ -1,9 +1,9 @@
 //! Parses and formats UTCTimestamp values: `YYYYMMDD-HH:MM:SS`, optionally with 3, 6 or 9 fractional digits.
 
 use crate::word;
+use exchange_messages::calendar::Date;
 use std::cell::Cell;
 use wire::Nanos;
-use wire::calendar::Date;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 const SECONDS_PER_DAY: u64 = 86_400;

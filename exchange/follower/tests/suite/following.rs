@@ -4,6 +4,9 @@ use archive::{
     EventId, HistoryServer, HistoryServerSettings, JournalEpoch, JournalState, LoggerState, SnapshotStore,
     VerifiedEvents,
 };
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::{GatewayOpened, MoneyTransferred, compact};
+use exchange_messages::*;
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use journal::{Journal, Options, Stream};
 use seal::Peer;
@@ -14,9 +17,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tempfile::TempDir;
-use wire::event::{
-    EventMetadata, GatewayOpened, MoneyTransferred, PublishingEngine, compact, set_publisher, write,
-};
+use wire::event::{EventMetadata, PublishingEngine, set_publisher, write};
 use wire::*;
 
 /// The highest number of polls until something happens. Each takes some hundredths of a second.

@@ -3,14 +3,15 @@
 
 use super::requests::Invalid;
 use crate::fix::requests::MAX_ECHOED_BYTES;
+use exchange_messages::attributes::OrderAttributes;
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::Side;
+use exchange_messages::{AttachmentKind, Price, attachment, attributes};
 use fix::{Fields, SOH, Version, tags};
 use sbe::attributes::AttributeValue;
 use sbe::details::{OrderDetails, Party, ShortSale};
 use sbe::stops::OrderCondition;
-use wire::attributes::{self, OrderAttributes};
-use wire::stops::{StopLoss, Trail};
-use wire::terms::Side;
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, Price, attachment};
+use wire::{AttachmentBuffer, Attachments};
 
 pub(super) fn attach(
     side: Side,

@@ -7,36 +7,37 @@ use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{
     BatchRequest, DefinitionsRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, QuoteRequest, Request,
 };
+use exchange_messages::attachment::{
+    Amount, CancelAfter, FirstAttempt, IdempotentCancel, KillSwitch, NamedOrder, OwnSwitch,
+};
+use exchange_messages::attributes::{OrderAttributes, Purpose};
+use exchange_messages::batch::{
+    Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
+};
+use exchange_messages::command::{
+    CancelOrder, LedgerBatch, MassCancel, MassQuote, MassStatusRequest, NewOrder, ReplaceOrder, StatusRequest,
+};
+use exchange_messages::holdings::FirstHolding;
+use exchange_messages::keys::{ActsFor, Agent};
+use exchange_messages::quotes::{
+    EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
+    QuoteEntry, QuoteSide,
+};
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{
+    AmountRule, CancelOnDisconnect, CancelWhen, HoldAction, MAX_QUANTITY_DECIMALS, MassScope, OrderType,
+    PostOnly, SelfTrade, Side, Terms, TimeInForce, Trading, TransferMode,
+};
+use exchange_messages::{
+    AccountId, AccountName, AttachmentKind, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, batch,
+};
 use sbe::details::{DetailedOrder, DetailedReplace};
 use sbe::ledger::{Operation, OperationKind};
 use sbe::orders::{DatedRequest, OrderTerms};
 use sbe::quotes::QuoteProtection;
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
-use wire::attachment::{
-    Amount, CancelAfter, FirstAttempt, IdempotentCancel, KillSwitch, NamedOrder, OwnSwitch,
-};
-use wire::attributes::{OrderAttributes, Purpose};
-use wire::batch::{
-    self, Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
-};
-use wire::command::{
-    AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
-    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, Trading,
-    TransferMode,
-};
-use wire::extra::{LedgerBatch, MassQuote};
-use wire::holdings::FirstHolding;
-use wire::keys::{ActsFor, Agent};
-use wire::quotes::{
-    EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
-    QuoteEntry, QuoteSide,
-};
-use wire::terms::{CancelWhen, MAX_QUANTITY_DECIMALS};
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
-    Price, Qty, Rules, SessionId,
-};
+use wire::{AttachmentBuffer, Nanos, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// The `client_seq` of every binary request. The log tracks only FIX sequence numbers.

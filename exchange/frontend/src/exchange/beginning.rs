@@ -6,7 +6,8 @@ use anyhow::Context;
 use archive::SnapshotMetadata;
 use cluster::StreamState;
 use exchange_config::Definitions;
-use wire::{Attachments, Event, EventData, ExtraEvent, Nanos, NodeId, Outbound, Position, prelude};
+use exchange_messages::{EventData, ExchangeEvent};
+use wire::{Attachments, Event, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
 #[derive(Debug)]
@@ -49,7 +50,7 @@ impl RestoredState {
             let bytes = bytes.context("the definitions end within an event")?;
             rest = &rest[bytes.len()..];
             let event = Event::read(bytes)?;
-            if let Some(data) = event.base_data()? {
+            if let Some(data) = event.known_data()? {
                 state.apply(&data, event.attachments());
             }
         }
@@ -76,20 +77,21 @@ pub(crate) fn apply_definition(
             instruments.define(defined, attached);
             instruments.change_terms(defined.terms.instrument, defined.terms.bands, attached);
         }
-        EventData::BandsChanged(changed) => {
+        EventData::BandsChanged(changed)
+        | EventData::MarketChanged(changed)
+        | EventData::UnfundedBuysChanged(changed, _) => {
             instruments.change_terms(changed.instrument, changed.bands, attached);
         }
         EventData::CurrencyDefined(defined) => instruments.define_currency(defined),
         EventData::PhaseChanged(changed) => instruments.change_phase(changed),
         EventData::AccountDefined(defined) => accounts.define_account(defined),
-        EventData::SessionAssigned(assigned) => accounts.assign_session(assigned),
+        EventData::SessionAssigned(assigned) | EventData::KeyChanged(assigned, _) => {
+            accounts.assign_session(assigned)
+        }
         EventData::TradingDayBegan(began) => instruments.day_began = began.since,
-        _ => {}
-    }
-    match ExtraEvent::of(data, attached) {
-        Some(ExtraEvent::TrustChanged(body, token)) => accounts.trust(body.session, token),
-        Some(ExtraEvent::LoginChanged(body, login)) => {
-            accounts.created.insert(body.session, (body.comp_id, login));
+        EventData::TrustChanged(body, token) => accounts.trust(body.session, **token),
+        EventData::LoginChanged(body, login) => {
+            accounts.created.insert(body.session, (body.comp_id, **login));
         }
         _ => {}
     }
@@ -108,17 +110,19 @@ mod tests {
     use super::*;
     use ::exchange::{EventSink, Exchange, Limits, Replica};
     use engine_state::snapshots;
+    use exchange_messages::command::{
+        AssignSession, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, SetBands, SetLead,
+        SetPhase,
+    };
+    use exchange_messages::terms::{Bands, Checks, InstrumentTerms, LeadMarketMaker, Phase};
+    use exchange_messages::{
+        AccountId, CurrencyCode, CurrencyId, InstrumentId, ParticipantId, ParticipantName, Price, Qty, Symbol,
+    };
     use proptest::prelude::*;
     use std::io::Cursor;
-    use wire::command::{
-        AssignSession, Bands, Checks, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
-        GatewayOpen, InstrumentTerms, LeadMarketMaker, Phase, SetBands, SetLead, SetPhase,
-    };
+    use wire::command::GatewayOpen;
     use wire::frame::{self, Origin};
-    use wire::{
-        AccountId, CommandBody, CurrencyCode, CurrencyId, Epoch, Frame, Incarnation, InstrumentId,
-        MAX_FRAME_LEN, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId, SourceSeq, Symbol,
-    };
+    use wire::{CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, SessionId, SourceSeq};
 
     const GATEWAY: NodeId = NodeId(5);
 

@@ -1,11 +1,12 @@
 //! What a gateway knows about contracts, beyond the terms that every instrument has.
 
 use super::reference_data::Notation;
+use exchange_messages::contracts::Contract;
+use exchange_messages::{InstrumentId, contracts};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::VecDeque;
-use wire::contracts::{self, Contract};
-use wire::{Attachments, InstrumentId};
+use wire::Attachments;
 
 /// How many removed contracts a gateway remembers. They take about 6 MB.
 const MAX_REMOVED: usize = 1 << 16;

@@ -2,21 +2,22 @@
 //! sessions trade for.
 
 use super::contracts::{ListedContract, RemovedContracts};
+use exchange_messages::auction::PriceControls;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::event::{
+    AccountDefined, ContractChanged, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned,
+};
+use exchange_messages::keys::TokenHash;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{Bands, Phase, Purpose};
+use exchange_messages::{
+    AccountId, CompId, CurrencyCode, CurrencyId, InstrumentId, ParticipantId, Price, Symbol,
+};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
-use wire::CompId;
-use wire::auction::PriceControls;
-use wire::contracts::{ContractChanged, ContractState};
-use wire::customers::SessionLogin;
-use wire::event::{AccountDefined, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned};
-use wire::keys::TokenHash;
-use wire::market::MarketTerms;
-use wire::terms::{Bands, Phase, Purpose};
-use wire::{
-    AccountId, Attachments, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, Price, Rules,
-    SessionId, Symbol,
-};
+use wire::{Attachments, Nanos, Rules, SessionId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Currency {

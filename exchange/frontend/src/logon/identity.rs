@@ -1,12 +1,12 @@
 //! Extracts the client's credentials from a connection's first message, in FIX or the binary protocol.
 
 use authentication::{FirstMessage, LogonCredentials, LogonProtocol};
+use exchange_messages::keys::TokenHash;
 use fix::frame::check_sum;
 use fix::tags::{self, msg_type};
 use fix::{FieldTable, Garbled, Scan, Secret, Version, scan};
 use sbe::{ClientMessage, FramingError};
 use wire::Nanos;
-use wire::keys::TokenHash;
 use zeroize::Zeroize;
 
 /// The length of the FIX trailer: `10=`, three digits and SOH.

@@ -8,9 +8,9 @@ use crate::binary::requests::{self, CLIENT_SEQ, Invalid, RequestReader};
 use crate::fix::requests::DefinitionsRequest;
 use crate::session::client::ClientSession;
 use crate::session::{ClientSessions, Out, SessionOutput};
+use exchange_messages::keys::TokenHash;
 use sbe::ClientMessage;
 use sbe::session::Logon;
-use wire::keys::TokenHash;
 use wire::{Nanos, SessionId};
 
 pub(crate) struct BinarySession {

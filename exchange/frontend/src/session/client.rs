@@ -9,11 +9,13 @@ use crate::session::core::SessionCore;
 use crate::session::delivery::{DeliveryDecision, DeliveryMark, events};
 use crate::session::fix::FixSession;
 use archive::ReportRange;
+use exchange_messages::ClOrdId;
+use exchange_messages::strings::AttachedStrings;
 use fix::session::Counters;
 use frontend::CommandSender;
 use sbe::session::RejectCode;
 use std::fmt;
-use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq};
+use wire::{Event, FrameError, Nanos, ReportSeq};
 
 /// The most bytes of FIX reports to queue for a client before writing to its socket. Without this limit, the
 /// thousands of fills of one order would all get their SendingTime before the socket is found to be full. Further

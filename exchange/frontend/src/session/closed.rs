@@ -7,9 +7,12 @@
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
 use crate::session::ClientSessions;
 use cluster::Closure;
-use wire::batch::{Action, Operation, Operations, PAYMENT_CODE, Partner, ValueDate, is_of_payments};
-use wire::terms::HoldAction;
-use wire::{AccountName, Attachments, Money};
+use exchange_messages::batch::{
+    Action, Operation, Operations, PAYMENT_CODE, Partner, ValueDate, is_of_payments,
+};
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{AccountName, Money};
+use wire::Attachments;
 
 /// The account from which a repair of payments lends what a seller has spent again.
 const DEBTS: &str = "payments-debts";

@@ -11,9 +11,10 @@ use crate::session::undelivered::UndeliveredAnswers;
 use crate::session::{ClientConfig, ConnectionId};
 use calendar::{SessionSchedule, SessionState};
 use cluster::GatewayInstance;
+use exchange_messages::command::{LogoutReason, SessionLogon};
+use exchange_messages::event::SessionNumbers;
+use exchange_messages::terms::{CancelOnDisconnect, SelfTrade};
 use std::net::IpAddr;
-use wire::command::{CancelOnDisconnect, LogoutReason, SelfTrade, SessionLogon};
-use wire::event::SessionNumbers;
 use wire::{AttachmentBuffer, Nanos, NodeId, ReportSeq, SessionId};
 
 /// The protocol-independent state of a session. It persists across the client's connections.

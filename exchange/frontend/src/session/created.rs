@@ -7,10 +7,11 @@ use crate::session::core::SessionCore;
 use crate::session::fix::FixSession;
 use crate::session::{ClientConfig, ClientSessions};
 use calendar::ResetPolicy;
+use exchange_messages::ParticipantId;
+use exchange_messages::customers::FixVersion;
+use exchange_messages::terms::{CancelOnDisconnect, SelfTrade};
 use fix::{Config, MemoryOutbox, Version};
-use wire::command::{CancelOnDisconnect, SelfTrade};
-use wire::customers::FixVersion;
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, SessionId};
 
 impl ClientSessions {
     /// Adds a session, whether configured or created at run time, under the next free index.

@@ -9,12 +9,13 @@ use crate::fix::requests::{LedgerRequest, Rejection, Request};
 use crate::session::quotas::{QuotaExceeded, Quotas};
 use crate::session::shares::{class_of, member_of};
 use exchange_config::SessionLimits;
+use exchange_messages::batch::{InOrder, Operation, Operations};
+use exchange_messages::keys::ActsFor;
+use exchange_messages::{AttachmentKind, ParticipantId};
 use frontend::{Admission, Member, RequestClass};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::batch::{InOrder, Operation, Operations};
-use wire::keys::ActsFor;
-use wire::{AttachmentBuffer, AttachmentKind, Nanos, ParticipantId, SessionId};
+use wire::{AttachmentBuffer, Nanos, SessionId};
 
 /// A trusted session that sends a request.
 pub(super) struct TrustedSender<'a> {

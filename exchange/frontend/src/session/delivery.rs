@@ -10,8 +10,8 @@
 
 use super::waiting_events::WaitingEvents;
 use archive::ReportRange;
-use wire::command::{MOST_UNMARKED, SessionMark};
-use wire::event::SessionNumbers;
+use exchange_messages::command::{MOST_UNMARKED, SessionMark};
+use exchange_messages::event::SessionNumbers;
 use wire::{Event, FrameError, ReportSeq, Seq, SessionId, prelude};
 
 /// The maximum number of events per fetch. A client that has missed more receives them in chunks, at the pace

@@ -12,17 +12,15 @@ use crate::session::{ClientSessions, Out, SessionsConfig};
 use archive::FetchedReports;
 use cluster::GatewayInstance;
 use exchange_config::Definitions;
+use exchange_messages::auction::Call;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::event::compact;
+use exchange_messages::{EventData, EventKind, ExchangeEvent, InstrumentId};
 use frontend::Superseded;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::auction::Call;
-use wire::command::OperatorAction;
-use wire::contracts::{ContractEvent, ContractState};
-use wire::event::compact;
-use wire::{
-    Event, EventData, EventKind, FrameError, InstrumentId, Nanos, NodeId, Outbound, ReportSeq, Rules, Seq,
-    SessionId,
-};
+use wire::operators::OperatorAction;
+use wire::{Event, FrameError, Nanos, NodeId, Outbound, ReportSeq, Rules, Seq, SessionId};
 
 /// What a gateway knows of the exchange.
 #[derive(Default)]
@@ -188,13 +186,7 @@ impl ClientSessions {
         event: &Event<'_>,
         index: Option<usize>,
     ) -> Result<(), FrameError> {
-        if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
-            self.exchange.instruments.change_contract(changed);
-            if changed.contract.state == ContractState::Removed {
-                self.subscriptions.remove_instrument(changed.instrument);
-            }
-        }
-        let (header, Some(data)) = (*event.header(), event.base_data()?) else { return Ok(()) };
+        let (header, Some(data)) = (*event.header(), event.known_data()?) else { return Ok(()) };
         apply_definition(
             &data,
             event.attachments(),
@@ -210,7 +202,15 @@ impl ClientSessions {
             EventData::PhaseChanged(changed) => {
                 self.report_phase(now, changed.instrument, event.attachments().value());
             }
-            EventData::SessionNamed(named) => self.handle_created(now, named.session),
+            EventData::ContractChanged(changed) => {
+                self.exchange.instruments.change_contract(changed);
+                if changed.contract.state == ContractState::Removed {
+                    self.subscriptions.remove_instrument(changed.instrument);
+                }
+            }
+            EventData::SessionNamed(named) | EventData::LoginChanged(named, _) => {
+                self.handle_created(now, named.session)
+            }
             EventData::DayEnded(_) => self.exchange.day_began = header.timestamp,
             _ => {}
         }

@@ -10,11 +10,12 @@ use LogonObstacle::{Lasting, Temporary};
 use authentication::{
     IdentifiedConnection, LogonDecision, PasswordCheck, PasswordVerdict, PasswordVerifier, PendingLogonLimits,
 };
+use exchange_messages::attachment::Renumber;
+use exchange_messages::command::{BeginNumbers, ResetSeqNums, SequenceNumberRequest, SessionLogon};
+use exchange_messages::keys::{LogonToken, TokenHash};
+use exchange_messages::terms::CancelOnDisconnect;
 use frontend::ConnectionRejection;
 use std::collections::BTreeMap;
-use wire::attachment::Renumber;
-use wire::command::{BeginNumbers, CancelOnDisconnect, ResetSeqNums, SequenceNumberRequest, SessionLogon};
-use wire::keys::{LogonToken, TokenHash};
 use wire::{Nanos, NodeId};
 
 /// How long to wait for the exchange to sequence a logon before rejecting it.

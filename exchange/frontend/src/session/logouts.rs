@@ -5,9 +5,9 @@ use crate::exchange::used_ids::RequestIds;
 use crate::session::core::PendingLogout;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
 use authentication::REVOKED_TEXT;
+use exchange_messages::command::{LogoutReason, SessionLogout};
 use fix::DisconnectReason;
 use wire::Nanos;
-use wire::command::{LogoutReason, SessionLogout};
 
 /// Text (58) for a client that does not read.
 const SLOW_READER: &str =

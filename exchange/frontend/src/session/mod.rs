@@ -55,6 +55,7 @@ use customers::CustomerQuotas;
 use directory::Directory;
 use events::ExchangeView;
 use exchange_config::{SessionLimits, Venue};
+use exchange_messages::terms::CancelOnDisconnect;
 use frontend::ConnectionRejection;
 use frontend::ShedOrders;
 use frontend::{Admission, CommandSender};
@@ -64,7 +65,6 @@ use quotas::Quotas;
 pub(crate) use recent_events::RECENT_EVENT_BYTES;
 use std::sync::Arc;
 use subscriptions::PhaseSubscriptions;
-use wire::command::CancelOnDisconnect;
 use wire::{Incarnation, Nanos, NodeId, Outbound, ReportSeq, SessionId};
 use work::WorkQueues;
 

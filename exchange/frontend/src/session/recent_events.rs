@@ -117,8 +117,9 @@ impl RecentEvents {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine};
-    use wire::{Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, SessionId};
+    use exchange_messages::event::GatewayOpened;
+    use wire::event::{EventMetadata, PublishingEngine};
+    use wire::{Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, SessionId, event};
 
     fn event(number: u64, report: u32) -> Vec<u8> {
         let (outbound, report) = (Outbound(number), ReportSeq(report));

@@ -2,10 +2,10 @@
 //! handled the previous one.
 
 use crate::session::{ClientSessions, Out};
+use exchange_messages::command::NextSlice;
+use exchange_messages::{AttachmentKind, EventKind};
 use frontend::Pressure;
-use wire::contracts::ContractEventKind;
-use wire::extra::NextSlice;
-use wire::{AttachmentKind, Event, EventKind, Nanos, Seq};
+use wire::{Event, Nanos, Seq};
 
 /// The pause between slices. The fastest gateway sets the pace, and the one that reports to the orders' owner
 /// needs this time to keep up.
@@ -26,13 +26,13 @@ impl ClientSessions {
     #[inline]
     pub(super) fn note_slice(&mut self, now: Nanos, event: &Event<'_>) {
         let kind = event.header().kind;
-        if (kind == EventKind::Cancelled as u8 || kind == ContractEventKind::ContractChanged as u8)
+        if (kind == EventKind::Cancelled as u8 || kind == EventKind::ContractChanged as u8)
             && event.attachments().get(AttachmentKind::EndOfSlice).is_some()
         {
             self.work.next_slice = Some(SliceRequest {
                 due: now.saturating_add(PAUSE),
                 after: event.cause().seq,
-                settles: kind == ContractEventKind::ContractChanged as u8,
+                settles: kind == EventKind::ContractChanged as u8,
             });
         }
     }

@@ -2,8 +2,8 @@
 //! PhaseSubscription in the binary protocol.
 
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
+use exchange_messages::{ClOrdId, InstrumentId};
 use std::collections::BTreeMap;
-use wire::{ClOrdId, InstrumentId};
 
 /// Maps each client and instrument (or [`InstrumentId::ALL`]) to the TradSesReqID (335) that updates echo. A
 /// client has at most one entry per instrument, which bounds the size.

@@ -4,9 +4,9 @@ use super::slices::SliceRequest;
 use crate::exchange::used_ids::RequestIds;
 use crate::session::held::HeldSessions;
 use archive::ReportRange;
+use exchange_messages::command::CancelOrder;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
-use wire::command::CancelOrder;
 use wire::{AttachmentBuffer, Nanos, Outbound};
 
 /// Records whether a session is already in the output queue and the timer heap, so that not every message

@@ -2,8 +2,9 @@
 
 use crate::history::Step;
 use crate::subject::Subject;
+use exchange_messages::{ClOrdId, ParticipantId};
 use identifiers::{IdIndexError, IdLookup, IdOwner, IdStorage, IndexLimits};
-use wire::{ClOrdId, Outbound, ParticipantId, SessionId};
+use wire::{Outbound, SessionId};
 
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 1_024, waiting_tables: 3, filter_bytes: 1 << 20 };
 const SESSION: SessionId = SessionId(1);

@@ -2,10 +2,11 @@
 
 use crate::disk::{self, Disk};
 use crate::history::{self, History};
+use exchange_messages::ClOrdId;
 use identifiers::{
     AppliedEvents, IdIndexError, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds,
 };
-use wire::{ClOrdId, Event, Outbound, Seq};
+use wire::{Event, Outbound, Seq};
 
 pub(crate) const CLUSTER: u64 = 7;
 

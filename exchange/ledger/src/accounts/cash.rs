@@ -3,9 +3,9 @@
 use crate::accounts::{Cash, hash};
 use crate::limits::Capacity;
 use crate::{GrowingIndex, GrowingList};
+use exchange_messages::{AccountId, CurrencyId, InstrumentId};
 use memory::{prefetch, with_huge_pages};
 use std::ops::{Index, IndexMut};
-use wire::{AccountId, CurrencyId, InstrumentId};
 
 /// Stores balances in a dense array sized for the initial account and currency limits. Balances beyond those
 /// limits go into a hash table, so raising a limit moves no data.
@@ -123,7 +123,7 @@ impl IndexMut<(AccountId, CurrencyId)> for CashTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::Money;
+    use exchange_messages::Money;
 
     #[test]
     fn each_account_has_its_own_balance_in_each_currency_within_the_first_limits_and_beyond() {

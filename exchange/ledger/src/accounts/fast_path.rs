@@ -5,10 +5,10 @@
 use super::settlement::{MILLION, Market, RiskRequest, small_value};
 use super::{Account, Accounts, Cash, Holding, HoldingId};
 use crate::require;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{AccountStatus, Permission, Side, Trading, Verification};
+use exchange_messages::{AccountId, CurrencyId, ParticipantId, Price, Qty};
 use std::hint::select_unpredictable as select;
-use wire::command::{AccountStatus, Permission, Side, Trading, Verification};
-use wire::market::Fees;
-use wire::{AccountId, CurrencyId, ParticipantId, Price, Qty};
 
 /// The amount that a buy must reserve: its value plus the highest possible fee. Returns `None` on 64-bit
 /// overflow.

@@ -14,13 +14,15 @@ use crate::limits::{Capacity, MAX_HOLDINGS, MAX_SHARES};
 use crate::{AccountTerms, FIRST_ACCOUNT, LedgerAccounts};
 use cash::CashTable;
 use collections::{HashIndex, Registry};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{
+    AccountStatus, Checks, Overdraft, Permission, RiskLimits, Trading, Verification,
+};
+use exchange_messages::{AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Qty};
 use memory::{ReservedVec, prefetch};
 use positions::Contracts;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
-use wire::command::{AccountStatus, Checks, Overdraft, Permission, RiskLimits, Trading, Verification};
-use wire::event::RejectReason;
-use wire::{AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Qty};
 
 /// The index of an account's holding in one instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,10 +2,12 @@
 
 use crate::accounts::Accounts;
 use crate::accounts::settlement::{Exposure, Market};
+use exchange_messages::contracts::{Contract, ContractPosition, PositionChange};
+use exchange_messages::event::PositionSettled;
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, InstrumentId, Money, Price, Qty};
 use std::collections::BTreeMap;
-use wire::command::Side;
-use wire::contracts::{Contract, ContractPosition, PositionChange, PositionSettled};
-use wire::{AccountId, InstrumentId, Money, Price, Qty, SessionId};
+use wire::SessionId;
 
 /// The [funding price](Exposure::limit) of a reduce-only order. Other orders are funded at their limit.
 pub const REDUCE_ONLY: Price = Price(0);

@@ -9,10 +9,10 @@
 
 use crate::FIRST_ACCOUNT;
 use crate::accounts::{Accounts, Holding, HoldingId};
-use wire::command::Side;
-use wire::event::RejectReason;
-use wire::market::Fees;
-use wire::{AccountId, CurrencyId, InstrumentId, Money, Price, Qty};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Price, Qty};
 
 /// The terms of an instrument that decide what its orders reserve and what its fills move.
 pub trait Market {

@@ -9,9 +9,9 @@
 
 use super::{ACCOUNT_LIMITS, Accounts, Holding, HoldingId, HoldingRow, hash};
 use crate::Ledger;
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountId, ExchangeRules, InstrumentId};
 use std::cmp::Reverse;
-use wire::event::RejectReason;
-use wire::{AccountId, InstrumentId};
 
 impl Accounts {
     /// Finds or creates a holding for the current command. It is freed afterwards if nothing needs it.

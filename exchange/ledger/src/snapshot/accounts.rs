@@ -6,11 +6,15 @@ use crate::accounts::positions::ListedContract;
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingRow, Participant};
 use collections::records;
 use collections::sections::{Flag, SectionError, read_record, read_section, write_section};
+use exchange_messages::contracts::{
+    Contract, ContractPosition, ContractState, MAX_DESCRIPTION_LEN, MAX_POSITION,
+};
+use exchange_messages::terms::{MAX_PRICE, Permission, RiskLimits, Trading, Verification};
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty,
+};
 use std::io::{self, Read, Write};
-use wire::command::{Permission, RiskLimits, Trading, Verification};
-use wire::contracts::{Contract, ContractPosition, ContractState, MAX_DESCRIPTION_LEN, MAX_POSITION};
-use wire::terms::MAX_PRICE;
-use wire::{AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty, SessionId};
+use wire::SessionId;
 use zerocopy::IntoBytes;
 
 records! {

@@ -3,10 +3,11 @@
 use crate::Ledger;
 use collections::records;
 use collections::sections::{Flag, SectionError, once, read_section, write_section};
+use exchange_messages::customers::CustomerTerms;
+use exchange_messages::terms::{Permission, RiskLimits};
+use exchange_messages::{AccountId, AccountName, InstrumentId, ParticipantId};
 use std::io::{self, Read, Write};
-use wire::command::{Permission, RiskLimits};
-use wire::customers::CustomerTerms;
-use wire::{AccountId, AccountName, InstrumentId, ParticipantId, SessionId};
+use wire::SessionId;
 
 records! {
     TierRecord {

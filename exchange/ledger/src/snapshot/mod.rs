@@ -12,8 +12,8 @@ mod transfers;
 use crate::Ledger;
 use collections::records;
 use collections::sections::SectionError;
+use exchange_messages::{AccountId, CurrencyId, Money};
 use std::io::{self, Read, Write};
-use wire::{AccountId, CurrencyId, Money};
 
 records! {
     CashRecord { account: AccountId, currency: CurrencyId, available: Money, withheld: Money, }

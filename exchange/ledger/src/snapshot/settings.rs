@@ -5,9 +5,10 @@ use crate::limits::MAX_MONEY;
 use crate::{Bounds, Hold, HoldKind};
 use collections::records;
 use collections::sections::{Flag, SectionError, read_record, read_section, write_section};
+use exchange_messages::batch::{Label, LedgerRights, LinkState, NO_LOWEST};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, Money, ParticipantId};
 use std::io::{self, Read, Write};
-use wire::batch::{Label, LedgerRights, LinkState, NO_LOWEST};
-use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
+use wire::Nanos;
 use zerocopy::IntoBytes;
 
 records! {

@@ -9,11 +9,12 @@ use crate::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind, Outcome, UsedId};
 use collections::Timer;
 use collections::records;
 use collections::sections::{Flag, SectionError, read_section, write_section};
+use exchange_messages::batch::{ActionKind, Label, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use std::io::{self, Read, Write};
-use wire::batch::{ActionKind, Label, RefusalDetail};
-use wire::command::{AccountStatus, Overdraft};
-use wire::event::RejectReason;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, ParticipantId, Seq, SessionId};
+use wire::{Nanos, Seq, SessionId};
 use zerocopy::TryFromBytes;
 
 records! {

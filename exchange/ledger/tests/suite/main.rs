@@ -1,18 +1,20 @@
 //! The ledger works without an exchange. Its rules are tested in depth with the crate `exchange`, against a model.
 
 use app::EventSink;
+use exchange_messages::batch::Step;
+use exchange_messages::command::{MoveMoney, TransferMoney};
+use exchange_messages::event::{MoneyTransferred, RejectReason};
+use exchange_messages::keys::{ApiKey, Scopes};
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{AmountRule, Side, Transfer, TransferMode};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, Command, CurrencyCode, CurrencyId, EventKind, InstrumentId, Money,
+    ParticipantId, Price, Qty,
+};
 use ledger::{Capacity, Cash, Context, Exposure, Ledger, Market, MovedSession, Parties, Section, Violation};
 use std::collections::BTreeMap;
-use wire::batch::Step;
-use wire::command::{AmountRule, MoveMoney, OperatorAction, Side, Transfer, TransferMode, TransferMoney};
-use wire::event::{MoneyTransferred, RejectReason};
-use wire::keys::{ApiKey, Scopes};
-use wire::market::Fees;
-use wire::{
-    AccountId, AccountName, Attachments, Chain, ClOrdId, Command, CurrencyCode, CurrencyId, EventBody,
-    EventKind, InstrumentId, Money, Nanos, ParticipantId, Position, Price, Qty, ReportSeq, Rules, Seq,
-    SessionId,
-};
+use wire::operators::OperatorAction;
+use wire::{Attachments, Chain, EventBody, Nanos, Position, ReportSeq, Rules, Seq, SessionId};
 
 const CAPACITY: Capacity =
     Capacity { participants: 2, accounts: 3, currencies: 2, instruments: 1, holdings: 4, names: 8 };
@@ -37,7 +39,7 @@ impl Parties for Client {
         None
     }
     fn report<B: EventBody>(&mut self, _: &mut EventSink, _: SessionId, _: &B, _: Attachments<'_>) {
-        self.0 = Some(B::KIND);
+        self.0 = EventKind::of(B::KIND);
     }
     fn report_compactly(&mut self, _: &mut EventSink, _: SessionId, _: bool, _: &MoneyTransferred, _: Step) {
         unreachable!("it sends no batches")

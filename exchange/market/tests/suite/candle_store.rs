@@ -1,10 +1,11 @@
 //! Candles are found in memory and in files, and repeated events write none twice.
 
+use exchange_messages::{InstrumentId, Price, Qty};
 use market::{Candle, CandleStore, Candles, Resolution};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::path::Path;
-use wire::{InstrumentId, Nanos, Price, Qty};
+use wire::Nanos;
 
 const ONE: InstrumentId = InstrumentId(7);
 const OTHER: InstrumentId = InstrumentId(8);

@@ -1,9 +1,10 @@
 //! Candles equal a naive recomputation from all trades, for every resolution.
 
+use exchange_messages::calendar::Date;
+use exchange_messages::{InstrumentId, Price, Qty};
 use market::{Candle, Candles, ClosedCandle, Resolution};
 use proptest::prelude::*;
-use wire::calendar::Date;
-use wire::{InstrumentId, Nanos, Price, Qty};
+use wire::Nanos;
 
 const ONE: InstrumentId = InstrumentId(7);
 
@@ -84,9 +85,15 @@ fn resolutions_are_parsed_from_their_names() {
 
 #[test]
 fn a_volume_beyond_64_bits_is_marked_and_stops_nothing() {
-    let (mut candles, instrument) = (market::Candles::new(1), wire::InstrumentId(1));
+    let (mut candles, instrument) = (market::Candles::new(1), exchange_messages::InstrumentId(1));
     for _ in 0..3 {
-        candles.note(instrument, wire::Nanos(0), wire::Price(1), wire::Qty(1 << 63), &mut |_| {});
+        candles.note(
+            instrument,
+            wire::Nanos(0),
+            exchange_messages::Price(1),
+            exchange_messages::Qty(1 << 63),
+            &mut |_| {},
+        );
     }
     let volumes: Vec<_> = candles.of(instrument, Resolution::ALL[0]).map(|candle| candle.volume.0).collect();
     assert_eq!(volumes, [u64::MAX]);

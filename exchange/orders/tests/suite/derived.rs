@@ -1,11 +1,12 @@
 //! What the books derive from the rulebook: positions of orders, their prices, and which orders never rest.
 
 use crate::views::{LIMITS, Views, buy, sell};
+use exchange_messages::command::SetPhase;
+use exchange_messages::terms::{OrderType, Phase, Side, TimeInForce};
+use exchange_messages::{Price, Qty};
 use orders::Touched;
 use test_exchange::support::{ACME, ALICE, replace, replace_with_terms, with_terms};
-use wire::command::SetPhase;
-use wire::terms::{OperatorAction, OrderType, Phase, Side, TimeInForce};
-use wire::{Price, Qty};
+use wire::operators::OperatorAction;
 
 #[test]
 fn a_replaced_iceberg_and_a_market_order_in_an_auction_have_their_position_in_the_engine() {

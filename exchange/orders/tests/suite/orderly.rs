@@ -1,19 +1,20 @@
 //! What a market maker relies on, whatever the rulebook says: an auction is what market data has shown, and no trade leaves a corridor
 //! without warning. Money is so short that many market buys cannot pay.
 
+use exchange_messages::auction::{Call, CallReason, Corridor, PriceControls};
+use exchange_messages::command::MassQuote;
+use exchange_messages::command::*;
+use exchange_messages::event::{CancelReason, Liquidity};
+use exchange_messages::quotes::{EntryName, Protection, QuoteAction, QuoteEntry, QuoteSide};
+use exchange_messages::terms::*;
+use exchange_messages::{AttachmentKind, CommandKind, EventData, ExchangeEvent, Price, Qty};
 use orders::Books;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::*;
-use wire::auction::{Call, CallReason, Corridor, PriceControls};
 use wire::command::*;
-use wire::event::{CancelReason, Liquidity};
-use wire::extra::MassQuote;
-use wire::quotes::{EntryName, Protection, QuoteAction, QuoteEntry, QuoteSide};
-use wire::{
-    AttachmentBuffer, AttachmentKind, Event, EventData, ExtraCommandKind, MAX_FRAME_LEN, Nanos, Price, Qty,
-};
+use wire::{AttachmentBuffer, Event, MAX_FRAME_LEN, Nanos};
 use zerocopy::IntoBytes;
 
 /// In percent.
@@ -63,7 +64,7 @@ impl Market {
             currency: EUR,
             decimals: 4,
             reserved: [0; 5],
-            code: wire::CurrencyCode::new(b"EUR").unwrap(),
+            code: exchange_messages::CurrencyCode::new(b"EUR").unwrap(),
         });
         let mut definition = define(ACME, b"ACME");
         let mut terms = definition.terms;
@@ -87,7 +88,7 @@ impl Market {
             this.send(&DefineParticipant {
                 participant,
                 reserved: [0; 4],
-                name: wire::ParticipantName::new(name).unwrap(),
+                name: exchange_messages::ParticipantName::new(name).unwrap(),
             });
             this.send(&DefineAccount { account, participant });
             this.send(&AssignSession { session, participant });
@@ -121,7 +122,7 @@ impl Market {
             wire::event::set_publisher(&mut bytes, wire::event::PublishingEngine::default());
             let event = Event::read(&bytes).unwrap();
             let mut see = |what| *self.seen.entry(what).or_default() += 1;
-            match event.data().unwrap() {
+            match event.stored().unwrap() {
                 EventData::PhaseChanged(_) => match event.attachments().value::<Call>() {
                     Some(call) => {
                         (self.is_extended, self.call_ends) =
@@ -169,7 +170,7 @@ impl Market {
             self.books.apply(&event).unwrap();
             // A command that ends an auction first reports what is left of a large mass cancel.
             if !has_ended
-                && matches!(event.data(), Ok(EventData::Cancelled(gone)) if gone.reason == CancelReason::MassCancel)
+                && matches!(event.stored(), Ok(EventData::Cancelled(gone)) if gone.reason == CancelReason::MassCancel)
             {
                 shown = self.shown();
             }
@@ -179,7 +180,12 @@ impl Market {
         }
     }
 
-    fn quote(&mut self, session: wire::SessionId, account: wire::AccountId, entries: &[QuoteEntry]) {
+    fn quote(
+        &mut self,
+        session: wire::SessionId,
+        account: exchange_messages::AccountId,
+        entries: &[QuoteEntry],
+    ) {
         let command = MassQuote {
             session,
             client_seq: 2,
@@ -196,7 +202,7 @@ impl Market {
         let (mut bytes, mut attached) = ([0; MAX_FRAME_LEN], AttachmentBuffer::default());
         let origin = Log::origin(GATEWAY, INCARNATION);
         let length =
-            wire::frame::write_any(&mut bytes, origin, ExtraCommandKind::MassQuote as u8, command.as_bytes());
+            wire::frame::write_body(&mut bytes, origin, CommandKind::MassQuote as u8, command.as_bytes());
         let mut bytes = bytes[..length].to_vec();
         attached.add_bytes(AttachmentKind::QuoteEntries, entries.as_bytes());
         wire::frame::attach(&mut bytes, attached.get());

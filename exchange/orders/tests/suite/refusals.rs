@@ -1,22 +1,24 @@
 //! An event that contradicts earlier ones is rejected with its fault and changes nothing.
 
 use crate::views::{LIMITS, Views, buy, sell};
+use exchange_messages::command::{BustTrade, CorrectTrade, SetPhase};
+use exchange_messages::event::{
+    Accepted, Filled, OrderStatus, PhaseChanged, Restated, TradeCorrected, Triggered,
+};
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{EventData, ExchangeEvent, Notional, OrderId, Price, Qty, TradeId, event};
 use orders::{Fault, Limits, Outcome, Part};
 use test_exchange::support::{ACME, ALICE, BOB, cancel, cl_ord_id, replace};
-use wire::command::{BustTrade, CorrectTrade, SetPhase};
-use wire::event::{
-    self, Accepted, EventBody, EventMetadata, Filled, OrderStatus, PhaseChanged, PublishingEngine, Restated,
-    TradeCorrected, Triggered,
-};
-use wire::terms::{OperatorAction, Phase, Side};
-use wire::{Event, EventData, MAX_FRAME_LEN, Notional, OrderId, Outbound, Price, Qty, ReportSeq, TradeId};
+use wire::event::{EventBody, EventMetadata, PublishingEngine};
+use wire::operators::OperatorAction;
+use wire::{Event, MAX_FRAME_LEN, Outbound, ReportSeq};
 
 /// The event with another address.
 fn readdressed(bytes: &[u8], change: impl FnOnce(&mut EventMetadata)) -> Vec<u8> {
     let event = Event::read(bytes).expect("whole");
     macro_rules! again {
         ($($kind:ident)*) => {
-            match event.data().expect("readable") {
+            match event.stored().expect("readable") {
                 $(EventData::$kind(body) => written(&event, change, body),)*
                 other => panic!("add {other:?} here"),
             }
@@ -41,14 +43,14 @@ fn written<B: EventBody>(event: &Event<'_>, change: impl FnOnce(&mut EventMetada
     };
     change(&mut address);
     let mut to = [0; MAX_FRAME_LEN];
-    let length = event::write(&mut to, address, body);
-    event::set_publisher(&mut to[..length], PublishingEngine::default());
+    let length = wire::event::write(&mut to, address, body);
+    wire::event::set_publisher(&mut to[..length], PublishingEngine::default());
     to[..length].to_vec()
 }
 
 macro_rules! body {
     ($bytes:expr, $kind:ident) => {
-        match Event::read($bytes).expect("whole").data() {
+        match Event::read($bytes).expect("whole").stored() {
             Ok(EventData::$kind(body)) => *body,
             other => panic!("{other:?}"),
         }
@@ -61,7 +63,7 @@ fn an_unknown_event_is_skipped_only_if_its_kind_says_that_this_is_safe() {
     let events = views.events_of(&sell("a", 50, 100));
     let of_kind = |kind: u8| {
         let mut bytes = events[0].clone();
-        bytes[std::mem::offset_of!(event::EventHeader, kind)] = kind;
+        bytes[std::mem::offset_of!(wire::event::EventHeader, kind)] = kind;
         wire::prelude::seal(&mut bytes);
         bytes
     };
@@ -123,7 +125,7 @@ fn a_new_order_needs_its_commands_number_and_an_unused_cl_ord_id_and_must_be_unf
     views.expect_fault(&but(&|b| b.order.status = OrderStatus::Filled), differs(number, Part::Status));
     views.expect_fault(&but(&|b| b.order.terms.price = Price(-5)), differs(number, Part::Terms));
     let unknown = but(&|b| b.order.terms.instrument.0 = 7);
-    views.expect_fault(&unknown, Fault::UnknownInstrument(wire::InstrumentId(7)));
+    views.expect_fault(&unknown, Fault::UnknownInstrument(exchange_messages::InstrumentId(7)));
     let taken = but(&|b| b.order.cl_ord_id = cl_ord_id("a"));
     views.expect_orders_fault(&taken, Fault::NameTaken { order: first.order, name: cl_ord_id("a") });
     let again = readdressed(&with(&events[0], &Accepted { order: first }), |address| {

@@ -1,9 +1,10 @@
 //! The bytes of messages, and the schema in the manual.
 
+use exchange_messages::{CurrencyId, Money};
 use sbe::ledger::{LedgerBatch, Operation};
 use sbe::session::{Heartbeat, Logon};
 use sbe::{ClientMessage, Connection, FramingError, MAX_MESSAGE_LEN, Message};
-use wire::{CurrencyId, Money, Nanos};
+use wire::Nanos;
 
 fn encoded(message: &impl Message) -> Vec<u8> {
     let mut bytes = Vec::new();

@@ -1,13 +1,15 @@
 //! Formats the attachments of commands and events.
 
 use super::Utc;
-use std::fmt;
-use wire::attachment::{
+use exchange_messages::attachment::{
     Amount, CancelAfter, ConfirmedReport, FirstAttempt, KillSwitch, LastPrice, NamedOrder, ShortSale,
 };
-use wire::auction::{Call, Corridor, PriceControls};
+use exchange_messages::auction::{Call, Corridor, PriceControls};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::{AttachmentKind, ClOrdId};
+use std::fmt;
+use wire::Attachments;
 use wire::text::Printable;
-use wire::{AttachmentKind, Attachments, ClOrdId};
 
 /// Writes all attachments, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
@@ -44,17 +46,17 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(FirstAttempt(time)) = attached.value() {
         write!(f, "; first attempted on the trading day of {}", Utc(time))?;
     }
-    for (attribute, value) in wire::attributes::OrderAttributes::of(attached).iter() {
+    for (attribute, value) in exchange_messages::attributes::OrderAttributes::of(attached).iter() {
         match attribute.value_type {
-            wire::attributes::ValueType::Flag if value == 0 => {}
-            wire::attributes::ValueType::Flag => write!(f, "; {}", attribute.name)?,
+            exchange_messages::attributes::ValueType::Flag if value == 0 => {}
+            exchange_messages::attributes::ValueType::Flag => write!(f, "; {}", attribute.name)?,
             _ => write!(f, "; {} {value}", attribute.name)?,
         }
     }
     if attached.get(AttachmentKind::Continued).is_some() {
         f.write_str("; a market order continues it")?;
     }
-    for &wire::stops::MovedStop { order, best } in attached.list(AttachmentKind::MovedStops) {
+    for &exchange_messages::stops::MovedStop { order, best } in attached.list(AttachmentKind::MovedStops) {
         write!(f, "; order {order} now trails the price {best}")?;
     }
     if attached.get(AttachmentKind::IdempotentCancel).is_some() {

@@ -2,15 +2,16 @@
 
 use super::tables::{account_status, hold_action, transfer_mode};
 use super::{FormatWith, Utc};
-use std::fmt::{self, Display};
-use wire::batch::{
+use exchange_messages::batch::{
     Action, Custodian, ForwardStep, HistoryId, InOrder, Label, LedgerRights, LinkState, MovementId,
     NO_HIGHEST, NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner, Rebook, RecalledId,
     RefusalDetail, Reverses, Step, ValueDate,
 };
-use wire::extension::LedgerIdCheck;
-use wire::terms::AmountRule;
-use wire::{AttachmentKind, Attachments, Money};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::terms::AmountRule;
+use exchange_messages::{AttachmentKind, Money};
+use std::fmt::{self, Display};
+use wire::Attachments;
 
 /// Writes the ledger's attachments, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
@@ -181,7 +182,6 @@ fn action(f: &mut fmt::Formatter<'_>, action: Action<'_>) -> fmt::Result {
         Action::Link(body) => {
             write!(f, "link {:?} from {} to {}", body.via, link(body.expected), link(body.next))
         }
-        other => write!(f, "{other:?}"),
     }
 }
 

@@ -5,16 +5,14 @@ use super::tables::{
     transfer, transfer_mode, verification,
 };
 use super::{batches, shared};
+use exchange_messages::command::ResetSeqNums;
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::{AmountRule, CancelWhen, MassScope};
+use exchange_messages::{AccountId, Command, CommandExtension, InstrumentId, Money, OrderId};
 use std::fmt;
-use wire::command::{AmountRule, CancelWhen, MassScope, ResetSeqNums};
-use wire::extension::{ChangeIdCheck, IdCheck};
-use wire::{
-    AccountId, AnyCommand, Command, CommandExtension, ExtraCommand, InstrumentId, Money, Nanos, OrderId,
-    SessionId,
-};
+use wire::{ClusterCommand, Nanos, SessionId};
 
-/// Writes a command as text, without its extension or attachments. For the `Extra` commands that later rules
-/// versions added, see `any_command`.
+/// Writes a command as text, without its extension or attachments.
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt::Result {
     match *command {
         Command::EpochStart(_)
@@ -24,7 +22,11 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         | Command::Quarantine(_)
         | Command::RulesVersion(_)
         | Command::GatewayPresence(_)
-        | Command::GatewayOpen(_) => cluster::text::cluster_command(f, &AnyCommand::Base(*command)),
+        | Command::GatewayOpen(_)
+        | Command::ResetTime(_) => {
+            let own = ClusterCommand::read(command.kind() as u8, command.body_bytes());
+            cluster::text::cluster_command(f, &own.expect("these kinds have the same bodies in both tables"))
+        }
         Command::SessionLogon(body) => {
             let reset = if body.reset == ResetSeqNums::Yes { ", numbers start over" } else { "" };
             write!(f, "session logon: session {} message {}{reset}", { body.session }, { body.client_seq })?;
@@ -327,6 +329,56 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             shared::instrument_or_all(body.instrument),
             shared::operator(body.act)
         ),
+        Command::SetReference(body) => {
+            let (instrument, price) = (body.instrument, body.price);
+            write!(f, "set reference price: instrument {instrument} at {price}{}", shared::operator(body.act))
+        }
+        Command::LedgerBatch(body) => {
+            write!(
+                f,
+                "ledger batch: session {} message {}, token {}",
+                { body.session },
+                { body.client_seq },
+                { body.token }
+            )
+        }
+        Command::RecallIds(body) => {
+            write!(f, "recall ids: for session {}", { body.session })
+        }
+        Command::NextSlice(body) => {
+            write!(f, "next slice: after that of command {}", { body.after })
+        }
+        Command::SetMaxOrderAge(body) => {
+            write!(f, "set maximum order age: {} ms", { body.limit }.0 / wire::Nanos::MILLI.0)
+        }
+        Command::MassQuote(body) => super::quotes::command(f, body),
+        Command::SetLedgerRights(body) => write!(
+            f,
+            "set ledger rights: participant {} has {}{}",
+            { body.participant },
+            body.rights,
+            shared::operator(body.act)
+        ),
+        Command::CreateKey(body) => super::keys::create(f, body),
+        Command::RevokeKey(body) => super::keys::revoke(f, body),
+        Command::TrustSession(body) => super::keys::trust(f, body),
+        Command::AuditNote(body) => {
+            let (accepted, operator) = (super::Utc(body.accepted), shared::operator(body.act));
+            write!(f, "audit note: {:?} {:?}, accepted at {accepted}{operator}", body.request, body.subject)
+        }
+        Command::CreateCustomer(_)
+        | Command::OpenAccountFor(_)
+        | Command::SetSession(_)
+        | Command::SetMarket(_)
+        | Command::SetFeeTier(_)
+        | Command::Propose(_)
+        | Command::WithdrawProposal(_)
+        | Command::SetCustomerTerms(_)
+        | Command::SetCustomerLimits(_)
+        | Command::VoidHold(_) => super::markets::command(f, command),
+        Command::ListContract(body) => super::contracts::list(f, body),
+        Command::EndContract(body) => super::contracts::end(f, body),
+        Command::SettleContract(body) => super::contracts::settle(f, body),
     }
 }
 
@@ -363,51 +415,5 @@ fn subject(scope: MassScope, session: SessionId, instrument: InstrumentId, accou
         MassScope::Instrument => instrument.0,
         MassScope::Account => account.0,
         MassScope::Session | MassScope::Participant | MassScope::Everything => session.0,
-    }
-}
-
-/// Writes any command, including the `Extra` commands that later rules versions added.
-pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> fmt::Result {
-    match any {
-        AnyCommand::Base(base) => command(f, base),
-        AnyCommand::Extra(ExtraCommand::ResetTime(_)) => cluster::text::cluster_command(f, any),
-        AnyCommand::Extra(ExtraCommand::SetReference(body)) => {
-            let (instrument, price) = (body.instrument, body.price);
-            write!(f, "set reference price: instrument {instrument} at {price}{}", shared::operator(body.act))
-        }
-        AnyCommand::Extra(ExtraCommand::LedgerBatch(body)) => {
-            write!(
-                f,
-                "ledger batch: session {} message {}, token {}",
-                { body.session },
-                { body.client_seq },
-                { body.token }
-            )
-        }
-        AnyCommand::Extra(ExtraCommand::RecallIds(body)) => {
-            write!(f, "recall ids: for session {}", { body.session })
-        }
-        AnyCommand::Extra(ExtraCommand::NextSlice(body)) => {
-            write!(f, "next slice: after that of command {}", { body.after })
-        }
-        AnyCommand::Extra(ExtraCommand::SetMaxOrderAge(body)) => {
-            write!(f, "set maximum order age: {} ms", { body.limit }.0 / wire::Nanos::MILLI.0)
-        }
-        AnyCommand::Extra(ExtraCommand::MassQuote(body)) => super::quotes::command(f, body),
-        AnyCommand::Extra(ExtraCommand::SetLedgerRights(body)) => write!(
-            f,
-            "set ledger rights: participant {} has {}{}",
-            { body.participant },
-            body.rights,
-            shared::operator(body.act)
-        ),
-        AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),
-        AnyCommand::Extra(ExtraCommand::RevokeKey(body)) => super::keys::revoke(f, body),
-        AnyCommand::Extra(ExtraCommand::TrustSession(body)) => super::keys::trust(f, body),
-        AnyCommand::Extra(ExtraCommand::AuditNote(body)) => {
-            let (accepted, operator) = (super::Utc(body.accepted), shared::operator(body.act));
-            write!(f, "audit note: {:?} {:?}, accepted at {accepted}{operator}", body.request, body.subject)
-        }
-        AnyCommand::Extra(other) => super::markets::command(f, other),
     }
 }

@@ -1,13 +1,14 @@
 //! Formats the commands, events and attachments of contracts.
 
 use super::{Utc, shared};
-use std::fmt;
-use wire::contracts::{
-    self, Contract, ContractChanged, ContractEvent, ContractHolding, ContractPosition, ContractState,
-    PositionChange, PositionSettled, PositionShrank,
+use exchange_messages::command::{EndContract, ListContract, SettleContract};
+use exchange_messages::contracts::{
+    Contract, ContractHolding, ContractPosition, ContractState, PositionChange, PositionShrank,
 };
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::{AttachmentKind, Attachments, Nanos};
+use exchange_messages::event::{ContractChanged, PositionSettled};
+use exchange_messages::{AttachmentKind, contracts};
+use std::fmt;
+use wire::{Attachments, Nanos};
 
 pub(super) fn list(f: &mut fmt::Formatter<'_>, body: &ListContract) -> fmt::Result {
     let ListContract { symbol, currency, price_decimals, quantity_decimals, tick, lot, cap, expiry, act } =
@@ -34,23 +35,20 @@ pub(super) fn settle(f: &mut fmt::Formatter<'_>, body: &SettleContract) -> fmt::
     write!(f, "settle contract: instrument {instrument} at {price}{}", shared::operator(act))
 }
 
-pub(super) fn event(f: &mut fmt::Formatter<'_>, event: ContractEvent<'_>) -> fmt::Result {
-    match event {
-        ContractEvent::ContractChanged(&ContractChanged { instrument, contract, pool, act }) => {
-            write!(f, "contract changed: instrument {instrument} ")?;
-            state(f, contract)?;
-            write!(f, ", pool {pool}{}", shared::operator(act))
-        }
-        ContractEvent::PositionSettled(body) => {
-            let PositionSettled { account, instrument, size, price, paid, realized, pool } = *body;
-            write!(
-                f,
-                "position settled: account {account}, {size} of instrument {instrument} at {price}, paid {paid}, result \
-                 {realized}, pool {pool}"
-            )
-        }
-        other => write!(f, "{other:?}"),
-    }
+pub(super) fn changed(f: &mut fmt::Formatter<'_>, body: &ContractChanged) -> fmt::Result {
+    let ContractChanged { instrument, contract, pool, act } = *body;
+    write!(f, "contract changed: instrument {instrument} ")?;
+    state(f, contract)?;
+    write!(f, ", pool {pool}{}", shared::operator(act))
+}
+
+pub(super) fn settled(f: &mut fmt::Formatter<'_>, body: &PositionSettled) -> fmt::Result {
+    let PositionSettled { account, instrument, size, price, paid, realized, pool } = *body;
+    write!(
+        f,
+        "position settled: account {account}, {size} of instrument {instrument} at {price}, paid {paid}, result \
+         {realized}, pool {pool}"
+    )
 }
 
 /// Writes the attachments about contracts, each preceded by a semicolon.

@@ -5,11 +5,13 @@ use super::tables::{
     account_status, cancel, hold_action, liquidity, logout, overdraft, permission, phase, preposition,
     reject, scope, status, trading, transfer, verification,
 };
+use exchange_messages::command::ResetSeqNums;
+use exchange_messages::event::ResponseTo;
+use exchange_messages::extension::{LastReport, OrderState};
+use exchange_messages::terms::TransferMode;
+use exchange_messages::{ClOrdId, EventData, EventExtension};
 use std::fmt;
-use wire::command::{ResetSeqNums, TransferMode};
-use wire::event::ResponseTo;
-use wire::extension::{LastReport, OrderState};
-use wire::{ClOrdId, EventData, EventExtension, Nanos, NodeId, Seq};
+use wire::{Nanos, NodeId, Seq};
 
 /// Writes an event's body, without its extension or attachments.
 pub(super) fn event_data(f: &mut fmt::Formatter<'_>, data: &EventData<'_>) -> fmt::Result {
@@ -389,6 +391,20 @@ pub(super) fn event_data(f: &mut fmt::Formatter<'_>, data: &EventData<'_>) -> fm
                 body.price
             })
         }
+        // A dump shows stored bodies, and their attachments after them.
+        EventData::KeyChanged(..)
+        | EventData::TrustChanged(..)
+        | EventData::LogonTokenChanged(..)
+        | EventData::LoginChanged(..)
+        | EventData::FeeTierChanged(..)
+        | EventData::LedgerRightsChanged(..)
+        | EventData::MarketChanged(..)
+        | EventData::UnfundedBuysChanged(..)
+        | EventData::DebtsReported(..)
+        | EventData::Executed(..)
+        | EventData::TriggerFollows(..) => write!(f, "{data:?}"),
+        EventData::ContractChanged(body) => super::contracts::changed(f, body),
+        EventData::PositionSettled(body) => super::contracts::settled(f, body),
         EventData::AdministrationRefused(body) => {
             write!(f, "administration refused, {}: command kind 0x{:02x}", reject(body.reason), body.kind)
         }

@@ -1,9 +1,9 @@
 //! Formats the commands and attachments for API keys and for sessions that act on behalf of others.
 
 use super::{Utc, shared};
+use exchange_messages::command::{CreateKey, RevokeKey, TrustSession};
+use exchange_messages::keys::{ActsFor, Agent, ApiKey, LogonToken, Scopes, TokenHash, Trusted};
 use std::fmt;
-use wire::extra::{CreateKey, RevokeKey, TrustSession};
-use wire::keys::{ActsFor, Agent, ApiKey, LogonToken, Scopes, TokenHash, Trusted};
 use wire::{Attachments, Nanos};
 
 pub(super) fn create(f: &mut fmt::Formatter<'_>, body: &CreateKey) -> fmt::Result {

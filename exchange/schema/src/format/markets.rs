@@ -1,22 +1,25 @@
 //! Formats the operator commands and attachments for customers, proposals and instrument parameters.
 
-use super::{contracts, keys, shared};
-use std::fmt;
-use wire::customers::{Receipt, SessionLogin};
-use wire::extra::{
-    CreateCustomer, OpenAccountFor, Propose, SetCustomerLimits, SetCustomerTerms, SetFeeTier, SetMarket,
-    SetSession, VoidHold, WithdrawProposal,
+use super::{keys, shared};
+use exchange_messages::command::{
+    CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, SetFeeTier, SetMarket, SetSession,
+    VoidHold,
 };
-use wire::keys::TokenHash;
-use wire::market::{
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::keys::TokenHash;
+use exchange_messages::market::{
     Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, PriceGrid, TickBand,
 };
-use wire::operators::{Approval, Balance, Debt, FirstFree, KeepHalts, UnlessDebt};
-use wire::{AttachmentKind, Attachments, CurrencyId, ExtraCommand};
+use exchange_messages::operators::{Balance, Debt, FirstFree, KeepHalts, UnlessDebt};
+use exchange_messages::{AttachmentKind, Command, CurrencyId};
+use std::fmt;
+use wire::Attachments;
+use wire::command::{Propose, WithdrawProposal};
+use wire::operators::{Approval, Receipt};
 
-pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) -> fmt::Result {
+pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt::Result {
     let act = match *command {
-        ExtraCommand::CreateCustomer(&CreateCustomer {
+        Command::CreateCustomer(&CreateCustomer {
             name,
             account,
             verification,
@@ -32,46 +35,43 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) ->
             }
             act
         }
-        ExtraCommand::OpenAccountFor(&OpenAccountFor { participant, account, act }) => {
+        Command::OpenAccountFor(&OpenAccountFor { participant, account, act }) => {
             write!(f, "open account {account:?} for participant {participant}")?;
             act
         }
-        ExtraCommand::SetSession(&SetSession { participant, comp_id, login, act }) => {
+        Command::SetSession(&SetSession { participant, comp_id, login, act }) => {
             write!(f, "set session {comp_id:?} of participant {participant}")?;
             session_login(f, login)?;
             act
         }
-        ExtraCommand::SetMarket(&SetMarket { instrument, act }) => {
+        Command::SetMarket(&SetMarket { instrument, act }) => {
             write!(f, "set the terms of instrument {instrument}")?;
             act
         }
-        ExtraCommand::SetFeeTier(&SetFeeTier { participant, tier, act }) => {
+        Command::SetFeeTier(&SetFeeTier { participant, tier, act }) => {
             write!(f, "set fee tier {tier} for participant {participant}")?;
             act
         }
-        ExtraCommand::Propose(&Propose { id, proposed, act, .. }) => {
+        Command::Propose(&Propose { id, proposed, act, .. }) => {
             write!(f, "propose instruction {id:016x}, a command of kind {proposed:#04x}")?;
             act
         }
-        ExtraCommand::WithdrawProposal(&WithdrawProposal { id, act, .. }) => {
+        Command::WithdrawProposal(&WithdrawProposal { id, act, .. }) => {
             write!(f, "withdraw instruction {id:016x}")?;
             act
         }
-        ExtraCommand::SetCustomerTerms(&SetCustomerTerms { participant, terms, act }) => {
+        Command::SetCustomerTerms(&SetCustomerTerms { participant, terms, act }) => {
             write!(f, "set the terms of customer {participant}: {terms:?}")?;
             act
         }
-        ExtraCommand::SetCustomerLimits(&SetCustomerLimits { instrument, limits, act }) => {
+        Command::SetCustomerLimits(&SetCustomerLimits { instrument, limits, act }) => {
             write!(f, "set the limits of customers in instrument {instrument}: {limits:?}")?;
             act
         }
-        ExtraCommand::VoidHold(&VoidHold { account, hold, act }) => {
+        Command::VoidHold(&VoidHold { account, hold, act }) => {
             write!(f, "void hold {hold:?} on account {account:?}")?;
             act
         }
-        ExtraCommand::ListContract(body) => return contracts::list(f, body),
-        ExtraCommand::EndContract(body) => return contracts::end(f, body),
-        ExtraCommand::SettleContract(body) => return contracts::settle(f, body),
         other => return write!(f, "{other:?}"),
     };
     write!(f, "{}", shared::operator(act))
@@ -128,7 +128,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         }
     }
     if let Some([kind, body @ ..]) = attached.get(AttachmentKind::Executed)
-        && let Ok(executed) = ExtraCommand::read(*kind, body)
+        && let Ok(executed) = Command::read(*kind, body)
     {
         f.write_str("; the limit is unchanged, and this was executed: ")?;
         command(f, &executed)?;

@@ -16,20 +16,15 @@ mod tables;
 
 use cluster::text::FormatWith;
 use cluster::text::Utc;
+use exchange_messages::batch::Action;
+use exchange_messages::{Command, EventData, ExchangeEvent, ExchangeFrame};
 use std::fmt;
-use wire::batch::Action;
-use wire::{Command, Event, EventData, Frame};
+use wire::{Event, Frame};
 
 /// Formats a command without a frame header, so it also works for commands that are not sequenced yet.
 #[must_use]
 pub fn format_command(command: &Command<'_>) -> String {
     FormatWith(|f| commands::command(f, command)).to_string()
-}
-
-/// Like [`format_command`], but also accepts the `Extra` commands that later rules versions added.
-#[must_use]
-pub fn format_any_command(command: &wire::AnyCommand<'_>) -> String {
-    FormatWith(|f| commands::any_command(f, command)).to_string()
 }
 
 /// Formats a command's attachments, for appending to the command's text.
@@ -40,13 +35,13 @@ pub fn format_attachments(attached: wire::Attachments<'_>) -> String {
 
 /// A short description of a reject reason.
 #[must_use]
-pub const fn format_rejection(reason: wire::event::RejectReason) -> &'static str {
+pub const fn format_rejection(reason: exchange_messages::event::RejectReason) -> &'static str {
     tables::reject(reason)
 }
 
 pub(crate) fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
-    match frame.any_command() {
-        Ok(command) => commands::any_command(f, &command)?,
+    match frame.command() {
+        Ok(command) => commands::command(f, &command)?,
         Err(error) => return write!(f, "unreadable: {error}"),
     }
     frame.extension().map_or(Ok(()), |extension| commands::extension(f, extension))?;
@@ -62,11 +57,7 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
             attachments::attachments(f, step.encoded().attachments())
         });
     }
-    if let Some(body) = event.contract() {
-        contracts::event(f, body)?;
-        return attachments::attachments(f, event.attachments());
-    }
-    match event.data() {
+    match event.stored() {
         // A participant's ledger operation made this change, so there is no operator (`act`) to print. The
         // attachments show the operation.
         Ok(EventData::AccountStatusChanged(body)) if Action::of_event(event.attachments()).is_some() => {

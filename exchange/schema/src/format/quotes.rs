@@ -1,14 +1,14 @@
 //! Formats mass quotes and their attachments.
 
 use super::tables::reject;
-use std::fmt;
-use wire::Attachments;
-use wire::attachment::UnfundedBuys;
-use wire::extra::MassQuote;
-use wire::quotes::{
+use exchange_messages::attachment::UnfundedBuys;
+use exchange_messages::command::MassQuote;
+use exchange_messages::quotes::{
     Protection, PullAtHalt, PullCause, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteAnswer,
     QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry,
 };
+use std::fmt;
+use wire::Attachments;
 
 pub(super) fn command(f: &mut fmt::Formatter<'_>, quote: &MassQuote) -> fmt::Result {
     let MassQuote { session, client_seq, id, account, protection: Protection { fills, window_ms }, .. } =

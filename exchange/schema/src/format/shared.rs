@@ -3,15 +3,14 @@
 use super::FormatWith;
 use super::tables::{algorithm, checks, phase, scope as scope_word, self_trade, side, status, time_in_force};
 pub(super) use cluster::text::operator;
-use std::fmt::{self, Display};
-use wire::command::{
+use exchange_messages::event::{OrderView, TradeSide};
+use exchange_messages::terms::{
     Bands, DropCopy, InstrumentTerms, LeadMarketMaker, MassScope, OrderType, PostOnly, Purpose, RiskLimits,
     SelfTrade, Terms,
 };
-use wire::event::{OrderView, TradeSide};
-use wire::{
-    ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, SessionId,
-};
+use exchange_messages::{ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty};
+use std::fmt::{self, Display};
+use wire::{Nanos, SessionId};
 
 /// Formats an order's terms, omitting optional ones that are not set.
 pub(super) fn terms(terms: Terms) -> impl Display {

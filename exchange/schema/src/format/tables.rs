@@ -1,10 +1,11 @@
 //! Display strings for enum values.
 
-use wire::command::{
-    AccountStatus, Algorithm, Checks, HoldAction, LogoutReason, MassScope, Overdraft, Permission, Phase,
-    SelfTrade, Side, TimeInForce, Trading, Transfer, TransferMode, Verification,
+use exchange_messages::command::LogoutReason;
+use exchange_messages::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use exchange_messages::terms::{
+    AccountStatus, Algorithm, Checks, HoldAction, MassScope, Overdraft, Permission, Phase, SelfTrade, Side,
+    TimeInForce, Trading, Transfer, TransferMode, Verification,
 };
-use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
 
 pub(super) const fn side(side: Side) -> &'static str {
     match side {

@@ -4,16 +4,17 @@ use super::{Peer, executions, logon, logout_text, order, reject, start_with};
 use crate::exchange::{BACKPRESSURE, act};
 use crate::harness::{Harness, HarnessConfig};
 use exchange_config::SessionLimits;
+use exchange_messages::ParticipantId;
+use exchange_messages::batch::RefusalDetail;
+use exchange_messages::command::{CreateKey, TrustSession};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::{KeyId, Scopes, TokenHash, token_proof};
+use exchange_messages::terms::Side;
 use sbe::GatewayMessage::{self, LedgerResults};
 use sbe::ledger::{LedgerBatch, Operation};
 use sbe::orders::{ExecutionKind, NewOrder};
 use sbe::session::{Logon, RejectCode};
-use wire::batch::RefusalDetail;
-use wire::event::RejectReason;
-use wire::extra::{CreateKey, TrustSession};
-use wire::keys::{Scopes, TokenHash, token_proof};
-use wire::terms::Side;
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// Of the first and the second participant.
 const KEYS: [SessionId; 2] = [SessionId::FIRST_KEY, SessionId(SessionId::FIRST_KEY.0 + 1)];

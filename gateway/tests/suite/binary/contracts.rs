@@ -3,6 +3,10 @@
 use super::{Peer, order, start};
 use crate::contracts::{EXPIRY, QUESTION, list, settle};
 use crate::poss_dup::end_day;
+use exchange_messages::attributes::REDUCE_ONLY;
+use exchange_messages::contracts::{ContractState, MAX_DESCRIPTION_LEN, PositionShrank};
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, InstrumentId, Money, Price};
 use sbe::GatewayMessage::{
     AccountReport, Contracts, ExecutionReport, PositionUpdate, PositionsReport, ReduceOnlyNotice,
     RequestRejected, Settlement,
@@ -12,10 +16,6 @@ use sbe::attributes::{AttributeValue, AttributedOrder};
 use sbe::contracts::{ContractsRequest, PositionsRequest, ValuedPosition};
 use sbe::orders::NewOrder;
 use sbe::session::Logon;
-use wire::attributes::REDUCE_ONLY;
-use wire::contracts::{ContractState, MAX_DESCRIPTION_LEN, PositionShrank};
-use wire::terms::Side;
-use wire::{AccountId, InstrumentId, Money, Price};
 
 fn order_in(instrument: InstrumentId, id: &str, side: Side, quantity: u64, price: i64) -> NewOrder {
     let mut order = order(id, side, quantity, price);

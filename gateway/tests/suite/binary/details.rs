@@ -1,12 +1,12 @@
 //! Parties and short sales.
 
 use super::{Peer, order, reject, start};
+use exchange_messages::OrderId;
+use exchange_messages::terms::Side;
 use sbe::GatewayMessage::{ExecutionReport, OrderDetails};
 use sbe::details::{DetailedOrder, DetailedReplace, Party, ShortSale};
 use sbe::orders::NewOrder;
 use sbe::session::Logout;
-use wire::OrderId;
-use wire::terms::Side;
 
 fn party(id: &str) -> Party {
     Party { role: 3, source: b'D', party_id: id.into() }

@@ -1,12 +1,12 @@
 //! Ids and account names that 20 bytes cannot hold, in both protocols.
 
 use super::{ABC, Peer, executions, order, reject, start};
+use exchange_messages::strings::MAX_ID_LEN;
+use exchange_messages::terms::Side;
+use exchange_messages::{CurrencyId, Money, OrderId};
 use sbe::GatewayMessage::{HoldEnded, LedgerResults};
 use sbe::ledger::{LedgerBatch, Operation, OperationKind, Outcome};
 use sbe::orders::CancelOrder;
-use wire::strings::MAX_ID_LEN;
-use wire::terms::Side;
-use wire::{CurrencyId, Money, OrderId};
 
 /// The longest id that ends like this.
 fn long(end: &str) -> String {

@@ -2,12 +2,12 @@
 
 use super::{Peer, executions, order, reject, start};
 use crate::poss_dup::end_day;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::Side;
 use sbe::GatewayMessage::RequestRejected;
 use sbe::Message;
 use sbe::orders::DatedRequest;
 use wire::Nanos;
-use wire::event::RejectReason;
-use wire::terms::Side;
 
 fn dated(first_attempt: Nanos, request: &impl Message) -> DatedRequest {
     let mut encoded = Vec::new();

@@ -3,13 +3,14 @@
 use super::{Peer, logon, reject, start, start_with};
 use crate::harness::{Harness, HarnessConfig};
 use crate::ledger_ids::{FollowedIndex, follow};
+use exchange_messages::batch::{MAX_OPERATIONS_LEN, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{CurrencyId, ExchangeEvent, Money};
 use sbe::GatewayMessage::{HoldEnded, LedgerResults};
 use sbe::ledger::{LedgerBatch, LedgerResult, Leg, Operation, OperationKind, Outcome};
 use sbe::session::{Logon, RejectCode};
-use wire::batch::{MAX_OPERATIONS_LEN, RefusalDetail};
-use wire::event::RejectReason;
-use wire::terms::HoldAction;
-use wire::{CurrencyId, Money, Nanos};
+use wire::Nanos;
 
 const USD: CurrencyId = CurrencyId(1);
 

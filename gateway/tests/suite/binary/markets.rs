@@ -4,16 +4,17 @@ use super::{ABC, Peer, order, start, start_with};
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use cluster::AdminCommand;
+use exchange_messages::auction::{CallReason, Corridor, PriceControls};
+use exchange_messages::command::{SetBands, SetMarket};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::TickBand;
+use exchange_messages::terms::{Bands, Phase, Side};
+use exchange_messages::{AccountId, AttachmentKind, CurrencyId, InstrumentId, Money, Price, Qty};
 use fix::Version;
 use sbe::GatewayMessage::{AccountReport, Markets, PhaseChange, RequestRejected};
 use sbe::accounts::AccountRequest;
 use sbe::markets::{MarketsRequest, PhaseSubscription};
-use wire::auction::{CallReason, Corridor, PriceControls};
-use wire::command::{Bands, Phase, SetBands, Side};
-use wire::event::RejectReason;
-use wire::extra::SetMarket;
-use wire::market::TickBand;
-use wire::{AccountId, AttachmentBuffer, AttachmentKind, CurrencyId, InstrumentId, Money, Price, Qty};
+use wire::AttachmentBuffer;
 use zerocopy::IntoBytes;
 
 const FND: InstrumentId = InstrumentId(3);
@@ -23,7 +24,7 @@ fn set_terms(harness: &mut Harness, instrument: InstrumentId) {
     let ticks = [(0, 5), (1_000, 25)].map(|(from, tick)| TickBand { from: Price(from), tick: Price(tick) });
     let mut attached = AttachmentBuffer::default();
     attached.add_bytes(AttachmentKind::TickTable, ticks.as_bytes());
-    let market = AdminCommand::of_extra(&SetMarket { instrument, act: act() }).with(attached.get());
+    let market = AdminCommand::of(&SetMarket { instrument, act: act() }).with(attached.get());
     let bands = Bands { low: Price(50), high: Price(9_000), reference: Price(100), ..Bands::default() };
     let controls = PriceControls {
         dynamic_corridor: Corridor(200),
@@ -31,7 +32,7 @@ fn set_terms(harness: &mut Harness, instrument: InstrumentId) {
         ..PriceControls::default()
     };
     let bands =
-        AdminCommand::of(&SetBands { instrument, reserved: [0; 4], bands, act: act() }).with_value(&controls);
+        AdminCommand::of_with(&SetBands { instrument, reserved: [0; 4], bands, act: act() }, &controls);
     [market, bands].into_iter().for_each(|command| harness.core.stamp_operator_command(harness.now, command));
     harness.settle();
 }

@@ -14,12 +14,12 @@ mod sessions;
 mod stop_conditions;
 
 use crate::harness::{Harness, HarnessConfig};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, Price, Qty};
 use gateway::ConnectionId;
 use sbe::orders::{ExecutionReport, NewOrder, OrderTerms};
 use sbe::session::{Logon, Reject, Synchronized};
 use sbe::{GatewayMessage, Message};
-use wire::terms::Side;
-use wire::{InstrumentId, Price, Qty};
 
 const ABC: InstrumentId = InstrumentId(1);
 

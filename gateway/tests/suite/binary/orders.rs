@@ -1,12 +1,12 @@
 //! Requests about orders.
 
 use super::{ABC, Peer, executions, order, reject, start};
+use exchange_messages::event::{Liquidity, OrderStatus, RejectReason};
+use exchange_messages::terms::{MassScope, OrderType, Side};
+use exchange_messages::{AccountId, InstrumentId, OrderId, Price, Qty};
 use sbe::GatewayMessage::{ExecutionReport, MassCancelReport, ReferenceData, RequestRejected};
 use sbe::orders::*;
 use sbe::session::ReferenceDataRequest;
-use wire::event::{Liquidity, OrderStatus, RejectReason};
-use wire::terms::{MassScope, OrderType, Side};
-use wire::{AccountId, InstrumentId, OrderId, Price, Qty};
 
 #[test]
 fn an_order_trades_with_one_of_fix_and_both_clients_see_the_same_trade() {

@@ -1,13 +1,13 @@
 //! Mass quotes and market-maker protection.
 
 use super::{ABC, Peer, logon, reject, start};
+use exchange_messages::event::RejectReason;
+use exchange_messages::quotes::{MAX_QUOTES, PullReason, QuoteStatus};
+use exchange_messages::{Price, Qty};
 use sbe::GatewayMessage::{ExecutionReport, ProtectionNotice, QuoteReport};
 use sbe::orders::ExecutionKind;
 use sbe::quotes::{MassQuote, ProtectedInstrument, Quote, QuoteProtection};
 use sbe::session::Logon;
-use wire::event::RejectReason;
-use wire::quotes::{MAX_QUOTES, PullReason, QuoteStatus};
-use wire::{Price, Qty};
 
 fn quote(id: &str, bid: i64, offer: i64) -> Quote {
     Quote {

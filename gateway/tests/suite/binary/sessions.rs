@@ -4,13 +4,14 @@ use super::{Peer, executions, logon, logout_text, order, reject, start, start_wi
 use crate::cancel_on_disconnect::Ending;
 use crate::harness::{Harness, HarnessConfig, UNLIMITED};
 use exchange_config::SessionLimits;
+use exchange_messages::event::{CancelReason, RejectReason};
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen, Side};
+use exchange_messages::{EventData, EventKind, ExchangeEvent};
 use sbe::GatewayMessage::{self, ExecutionReport, LogonAccepted, Synchronized};
 use sbe::orders::ExecutionKind;
 use sbe::session::{Heartbeat, Logon, Logout, RejectCode};
 use sbe::{MAX_MESSAGE_LEN, Message};
-use wire::event::{CancelReason, RejectReason};
-use wire::terms::{CancelOnDisconnect, CancelWhen, Side};
-use wire::{EventData, EventKind, SessionId};
+use wire::SessionId;
 
 #[test]
 fn a_logon_that_cannot_be_accepted_says_why() {
@@ -64,7 +65,7 @@ fn a_client_that_missed_thousands_of_fills_gets_those_of_the_log() {
         let mut harness = start();
         let (peer, position) = Peer::log_on(&mut harness, 0, "CLIENT1");
         let mut iceberg = order("iceberg", Side::Buy, 50_000, 100);
-        iceberg.terms.display_quantity = wire::Qty(1);
+        iceberg.terms.display_quantity = exchange_messages::Qty(1);
         peer.ask(&mut harness, &iceberg);
         harness.break_connection(peer.0);
         harness.log_on([2]);

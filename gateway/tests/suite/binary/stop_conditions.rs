@@ -2,11 +2,11 @@
 
 use super::{Peer, order, reject, start};
 use crate::harness::Harness;
+use exchange_messages::terms::Side;
+use exchange_messages::{OrderId, Price};
 use sbe::GatewayMessage::{ExecutionReport, OrderCondition};
 use sbe::session::Logout;
 use sbe::stops::{ConditionalOrder, ConditionalReplace};
-use wire::terms::Side;
-use wire::{OrderId, Price};
 
 fn trade(harness: &mut Harness, price: &str) {
     harness.order(1, &format!("b{price}"), 1, 1, price);

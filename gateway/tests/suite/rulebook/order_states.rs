@@ -8,10 +8,13 @@
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use crate::message::FixMessage;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::command::*;
+use exchange_messages::event::EventData;
+use exchange_messages::terms::*;
+use exchange_messages::*;
 use fix::Version;
 use wire::command::*;
-use wire::event::EventData;
-use wire::*;
 
 const ABC: InstrumentId = InstrumentId(1);
 

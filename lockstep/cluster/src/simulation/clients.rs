@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
-use wire::extra::ResetTime;
+use wire::command::ResetTime;
 use wire::operators::OperatorAction;
 use wire::{Event, Nanos};
 
@@ -209,7 +209,7 @@ impl<S: Service> Workload for Clients<'_, S> {
     }
 
     fn operator_command(act: OperatorAction) -> AdminCommand {
-        AdminCommand::of_extra(&ResetTime { act })
+        AdminCommand::of(&ResetTime { act })
     }
 
     fn record_event(record: &mut Record, event: &Event<'_>) -> Verdict {

@@ -9,13 +9,13 @@ pub(crate) use transfer::TransferArgs;
 use anyhow::{Context, anyhow, bail, ensure};
 use client::{Client, Config, Connector, Error, Gateways};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::terms::CancelWhen;
 use node::Configuration;
 use secrets::{GatewayRoute, GatewayTrust};
 use serde_json::Value;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
-use wire::terms::CancelWhen;
 
 /// Which session is used, and how it reaches the exchange.
 #[derive(clap::Args)]

@@ -7,12 +7,13 @@ use client::{
     Answer, AttributeValue, AttributedOrder, CancelOrder, Client, ExecutionReport, NewOrder,
     OpenOrdersRequest, OrderStatusRequest, OrderTerms, ReferenceData, attributes,
 };
+use exchange_messages::contracts::{ReduceOnly, rejection_text};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{MassScope, OrderType, Side, TimeInForce};
+use exchange_messages::{AccountId, Price, Qty};
 use fix::amount;
 use serde_json::Value;
-use wire::contracts::{ReduceOnly, rejection_text};
-use wire::event::RejectReason;
-use wire::terms::{MassScope, OrderType, Side, TimeInForce};
-use wire::{AccountId, AttachmentBuffer, Price, Qty};
+use wire::AttachmentBuffer;
 
 /// The options of the command.
 #[derive(clap::Args)]

@@ -3,9 +3,9 @@
 use super::{SessionArgs, new_id, units, words};
 use anyhow::{Context, bail};
 use client::{Client, LedgerResult, Operation, OperationKind, Outcome};
+use exchange_messages::Money;
+use exchange_messages::event::RejectReason;
 use fix::amount;
-use wire::Money;
-use wire::event::RejectReason;
 
 /// The options of the command.
 #[derive(clap::Args)]

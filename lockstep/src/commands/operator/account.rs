@@ -6,13 +6,14 @@ use anyhow::{anyhow, ensure};
 use clap::ValueEnum;
 use cluster::AdminCommand;
 use exchange_control::commands;
+use exchange_messages::batch::{LedgerRights, NamedAccount};
+use exchange_messages::command::{MoveAccount, SetLedgerRights};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, ParticipantId};
 use node::Configuration;
 use std::str::FromStr;
-use wire::batch::{LedgerRights, NamedAccount};
-use wire::command::MoveAccount;
-use wire::extra::SetLedgerRights;
-use wire::terms::{AccountStatus, OperatorAction, Overdraft};
-use wire::{AccountId, AccountName, AttachmentBuffer, ParticipantId};
+use wire::AttachmentBuffer;
+use wire::operators::OperatorAction;
 
 /// An account argument on the command line. An all-digit value is an account number, which is unambiguous
 /// because names cannot be all digits.
@@ -146,6 +147,6 @@ impl ToCommands for LedgerRightsArgs {
             | bit(self.custody, LedgerRights::CUSTODY)
             | bit(self.value_dates, LedgerRights::VALUE_DATES);
         let (participant, rights) = (ParticipantId(self.participant), LedgerRights { bits });
-        Ok(vec![AdminCommand::of_extra(&SetLedgerRights { participant, rights, reserved: [0; 3], act })])
+        Ok(vec![AdminCommand::of(&SetLedgerRights { participant, rights, reserved: [0; 3], act })])
     }
 }

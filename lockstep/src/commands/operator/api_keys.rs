@@ -5,11 +5,12 @@ use super::commands::{ToCommands, session};
 use anyhow::{Context, ensure};
 use cluster::AdminCommand;
 use exchange_control::commands;
+use exchange_messages::ParticipantId;
+use exchange_messages::keys::{KeyId, Scopes, TokenHash};
 use node::Configuration;
 use std::io::Write;
-use wire::keys::{Scopes, TokenHash};
-use wire::terms::OperatorAction;
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::operators::OperatorAction;
+use wire::{Nanos, SessionId};
 
 /// The arguments of `lockstep create-key`.
 #[derive(Clone, Debug, clap::Args)]

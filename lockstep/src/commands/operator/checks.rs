@@ -5,8 +5,10 @@ use super::InstructionClient;
 use super::limits::RaiseLimitArgs;
 use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
+use exchange_messages::Command;
+use exchange_schema::ExchangeAdminCommand;
 use std::io::Write;
-use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
+use wire::{Nanos, Rules};
 
 /// How long to collect status reports before checking which rules versions the nodes support. Each node
 /// reports that at least once a second.
@@ -21,11 +23,11 @@ pub(super) fn check(
     let (mut needed, mut activated, mut needs_all_reports) = (Rules(1), Rules(1), false);
     for order in commands {
         needed = needed.max(exchange_schema::rules_of(order)?);
-        match order.any_command()? {
-            AnyCommand::Base(Command::RulesVersion(body)) => {
+        match order.command()? {
+            Command::RulesVersion(body) => {
                 (activated, needs_all_reports) = (body.rules, true);
             }
-            AnyCommand::Base(Command::RaiseLimit(_)) | AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
+            Command::RaiseLimit(_) | Command::ResetTime(_) => {
                 needs_all_reports = true;
             }
             _ => {}
@@ -54,8 +56,8 @@ pub(super) fn check(
 
 /// Runs the command-specific checks that depend on the nodes' status reports.
 fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
-    match order.any_command()? {
-        AnyCommand::Base(Command::RulesVersion(body)) => {
+    match order.command()? {
+        Command::RulesVersion(body) => {
             let active = client.active_rules().unwrap_or(body.rules);
             ensure!(
                 { body.rules } >= active,
@@ -63,8 +65,8 @@ fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Re
             );
             Ok(())
         }
-        AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),
-        AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
+        Command::RaiseLimit(body) => RaiseLimitArgs::of(body).check(client),
+        Command::ResetTime(_) => {
             let board = &client.monitor.board;
             let ahead = client
                 .configuration()

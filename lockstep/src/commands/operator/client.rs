@@ -4,12 +4,14 @@ use super::listed::Listed;
 use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
 use cluster::{AdminCommand, OperatorRequest, SignedInstruction};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::event::CancelReason;
+use exchange_messages::{Command, CommandKind, EventData, ExchangeEvent, ExchangeFrame};
+use exchange_schema::ExchangeAdminCommand;
 use node::Configuration;
 use std::io::Write;
-use wire::contracts::{ContractEvent, ContractState};
-use wire::customers::Receipt;
-use wire::event::CancelReason;
-use wire::{AnyCommand, Command, Event, EventData, ExtraCommand, ExtraCommandKind, Frame, Rules};
+use wire::operators::Receipt;
+use wire::{Event, Frame, Rules};
 
 /// The exchange-specific extensions of `InstructionClient`.
 pub(super) trait ExchangeClient {
@@ -66,11 +68,9 @@ impl ExchangeClient for InstructionClient {
             }
         }
         // A contract is settled with the last slice of its positions.
-        if let AnyCommand::Extra(ExtraCommand::SettleContract(&asked)) =
-            Frame::read(&executed.frame)?.any_command()?
-        {
-            let state_in = |event: &Event<'_>| match event.contract() {
-                Some(ContractEvent::ContractChanged(body)) if { body.instrument } == { asked.instrument } => {
+        if let Command::SettleContract(&asked) = Frame::read(&executed.frame)?.command()? {
+            let state_in = |event: &Event<'_>| match event.data() {
+                Ok(EventData::ContractChanged(body)) if { body.instrument } == { asked.instrument } => {
                     Some(body.contract.state)
                 }
                 _ => None,
@@ -109,7 +109,7 @@ impl ExchangeClient for InstructionClient {
 /// Attaches a receipt with the operator's name and reason if the command's body has no field for them, for the audit
 /// trail. A command handed over to a second operator always gets a receipt, so that it can carry the approval.
 pub(super) fn with_operator(command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
-    use wire::ExtraCommandKind::{CreateKey, RevokeKey, TrustSession};
+    use exchange_messages::CommandKind::{CreateKey, RevokeKey, TrustSession};
     if command.opening().is_some() {
         // It names its operator, and has no event of its own that could return a receipt.
         return Ok(command);
@@ -117,10 +117,11 @@ pub(super) fn with_operator(command: AdminCommand, identity: &Identity) -> anyho
     // Commands about API keys always get a receipt. Their bodies name the operator, but the events that
     // they produce do not.
     let is_about_keys = [CreateKey as u8, RevokeKey as u8, TrustSession as u8].contains(&command.kind);
-    if command.any_command()?.act().is_some() && !is_about_keys && identity.hand_over.is_none() {
+    if command.command()?.act().is_some() && !is_about_keys && identity.hand_over.is_none() {
         return Ok(command);
     }
-    Ok(command.with_value(&Receipt { id: rand::random(), act: identity.act() }))
+    Ok(command
+        .with_value(&exchange_schema::ExchangeSchema, &Receipt { id: rand::random(), act: identity.act() }))
 }
 
 /// `lockstep approve`.
@@ -136,7 +137,7 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
 }
 
 fn is_about_contract(kind: u8) -> bool {
-    use ExtraCommandKind::{EndContract, ListContract, SettleContract};
+    use CommandKind::{EndContract, ListContract, SettleContract};
     [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&kind)
 }
 
@@ -147,6 +148,6 @@ fn describe_proposal(order: &AdminCommand, configuration: &Configuration) -> any
         return describe::command(order, configuration);
     }
     let mut configuration = configuration.clone();
-    let explanation = Listed::add_to(&mut configuration)?.explain(&order.any_command()?);
+    let explanation = Listed::add_to(&mut configuration)?.explain(&order.command()?);
     Ok(explanation.replace('\n', "\n  ") + &describe::command(order, &configuration)?)
 }

@@ -15,17 +15,16 @@ use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
 use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
 use exchange_control::commands;
+use exchange_messages::auction::PriceControls;
+use exchange_messages::command::{CancelFor, EndDay, ResetSession, SetBands, SetLead};
+use exchange_messages::terms::{Bands, InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification};
+use exchange_messages::{ClOrdId, InstrumentId, ParticipantId, Price, TradeId};
 use node::Configuration;
 use std::io::Write;
-use wire::auction::PriceControls;
-use wire::command::{CancelFor, EndDay, ResetSession, RulesVersion, SetBands, SetLead};
+use wire::command::RulesVersion;
 use wire::frame::{FRAME_HEADER_LEN, Origin};
-use wire::terms::{
-    Bands, InstrumentTerms, MassScope, OperatorAction, Phase, Trading, Transfer, Verification,
-};
-use wire::{
-    AttachmentBuffer, ClOrdId, InstrumentId, MAX_FRAME_LEN, ParticipantId, Price, Rules, SessionId, TradeId,
-};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, MAX_FRAME_LEN, Rules, SessionId};
 
 /// The arguments of a command, with the operator's identity.
 #[derive(Clone, Debug, clap::Args)]
@@ -151,7 +150,7 @@ impl ExchangeCommand {
             Self::Rules(args) => args.run(),
             Self::Open(args) => args.submit(OpenArgs::commands),
             Self::ResetTime(args) => args.submit(|_, _, identity| {
-                Ok(vec![AdminCommand::of_extra(&wire::extra::ResetTime { act: identity.act() })])
+                Ok(vec![AdminCommand::of(&wire::command::ResetTime { act: identity.act() })])
             }),
         }
     }
@@ -312,7 +311,11 @@ impl ToCommands for PhaseArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (instrument, phase) = (self.instruments.id(configuration)?, self.phase.into());
         let command = commands::set_phase(instrument, phase, act);
-        Ok(vec![if self.keep_halts { command.with_value(&wire::operators::KeepHalts(1)) } else { command }])
+        Ok(vec![if self.keep_halts {
+            command.with_value(&exchange_schema::ExchangeSchema, &exchange_messages::operators::KeepHalts(1))
+        } else {
+            command
+        }])
     }
 }
 
@@ -621,8 +624,8 @@ fn administration_of(founding: &FoundingCommand) -> AdminCommand {
         received: wire::Nanos(0),
     };
     let length = founding.write(&mut frame, origin);
-    let kind = wire::frame::kind_of(&frame).expect("it was just written");
-    AdminCommand { kind: kind as u8, body: frame[FRAME_HEADER_LEN..length].to_vec() }
+    let kind = wire::frame::header_of(&frame).expect("it was just written").kind;
+    AdminCommand { kind, body: frame[FRAME_HEADER_LEN..length].to_vec() }
 }
 
 /// The arguments of `lockstep end-day` and `reset-time`: none.

@@ -8,13 +8,15 @@ use cluster::AdminCommand;
 use cluster_console::Time;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
+use exchange_messages::command::{EndContract, ListContract, SettleContract};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::{Fees, WHOLE_VALUE};
+use exchange_messages::{AttachmentKind, Command, Price, Qty, Symbol};
+use exchange_schema::ExchangeAdminCommand;
 use fix::amount::format as decimal;
 use launcher::stdout;
 use std::io::Write;
-use wire::event::RejectReason;
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::market::{Fees, WHOLE_VALUE};
-use wire::{AnyCommand, AttachmentBuffer, AttachmentKind, ExtraCommand, Nanos, Price, Qty, Symbol};
+use wire::{AttachmentBuffer, Nanos};
 use zerocopy::IntoBytes as _;
 
 /// The engine allows an instrument's prices this many decimals, and its quantities as many.
@@ -128,7 +130,7 @@ impl ListArgs {
         if fees != Fees::default() {
             attached.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
         }
-        Ok(vec![AdminCommand::of_extra(&listing).with(attached.get())])
+        Ok(vec![AdminCommand::of(&listing).with(attached.get())])
     }
 }
 
@@ -157,8 +159,8 @@ impl EndArgs {
         let listed = Listed::add_to(&mut client.monitor.configuration)?;
         let instrument = listed.contract(self.symbol)?.terms.instrument;
         let command = EndContract { instrument, at: self.at.unwrap_or(Nanos(0)), act: identity.act() };
-        let command = AdminCommand::of_extra(&command);
-        write!(stdout(), "{}", listed.explain(&command.any_command()?))?;
+        let command = AdminCommand::of(&command);
+        write!(stdout(), "{}", listed.explain(&command.command()?))?;
         Ok(vec![command])
     }
 }
@@ -189,22 +191,21 @@ impl SettleArgs {
             "--price must be from 0 to the cap, {}",
             decimal(contract.cap.0, decimals)
         );
-        let command = AdminCommand::of_extra(&SettleContract { instrument, price, act: identity.act() });
-        write!(stdout(), "{}", listed.explain(&command.any_command()?))?;
+        let command = AdminCommand::of(&SettleContract { instrument, price, act: identity.act() });
+        write!(stdout(), "{}", listed.explain(&command.command()?))?;
         Ok(vec![command])
     }
 }
 
 /// Explains why the engine has rejected a command about a contract, if the reason has a narrower meaning for it.
-pub(super) fn rejection(command: &AnyCommand<'_>, reason: RejectReason) -> Option<&'static str> {
-    use ExtraCommand::{EndContract as End, ListContract as List, SettleContract as Settle};
+pub(super) fn rejection(command: &Command<'_>, reason: RejectReason) -> Option<&'static str> {
+    use Command::{EndContract as End, ListContract as List, SettleContract as Settle};
     // No other instrument gives an operator this reason.
     if reason == RejectReason::UnsupportedOrder {
         return Some(
             "a contract has no corridors, shares, busts or corrections, and is ended instead of delisted",
         );
     }
-    let AnyCommand::Extra(command) = command else { return None };
     Some(match (command, reason) {
         (List(_), RejectReason::AlreadyDefined) => {
             "SYMBOL is in use, or a contract had it within the last 30 days: choose another"

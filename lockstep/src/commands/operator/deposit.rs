@@ -7,10 +7,10 @@ use anyhow::{Context, ensure};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
+use exchange_messages::market::HouseFees;
+use exchange_messages::terms::Transfer;
+use exchange_messages::{ClOrdId, CommandKind};
 use std::io::Write;
-use wire::market::HouseFees;
-use wire::terms::Transfer;
-use wire::{ClOrdId, CommandKind};
 
 /// The arguments of both commands.
 #[derive(Clone, Debug, clap::Args)]
@@ -40,7 +40,7 @@ impl TransferArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let deposit = self.commands(Transfer::Deposit, client, identity)?.remove(0);
         ensure!(deposit.kind == CommandKind::MoveMoney as u8, "fees are money: give the code of a currency");
-        Ok(vec![deposit.with_value(&HouseFees(1))])
+        Ok(vec![deposit.with_value(&exchange_schema::ExchangeSchema, &HouseFees(1))])
     }
 
     pub(super) fn commands(

@@ -5,18 +5,20 @@ use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::actions::{Names, describe_command, describe_debts, describe_event};
+use exchange_messages::batch::{MovementId, NamedAccount};
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::HouseFees;
+use exchange_messages::operators::Debt;
+use exchange_messages::terms::{InstrumentTerms, Transfer};
+use exchange_messages::{
+    AccountId, Command, CurrencyCode, CurrencyId, EventData, ExchangeEvent, ExchangeFrame, InstrumentId,
+    Money, ParticipantId, TradeId,
+};
+use exchange_schema::ExchangeAdminCommand;
 use node::Configuration;
 use std::io::Write;
-use wire::batch::{MovementId, NamedAccount};
-use wire::contracts::ContractEvent;
-use wire::event::RejectReason;
-use wire::market::HouseFees;
-use wire::operators::{Approval, Debt};
-use wire::terms::{InstrumentTerms, Transfer};
-use wire::{
-    AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, ExtraEvent, Frame, Money,
-};
-use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
+use wire::operators::Approval;
+use wire::{Attachments, Event, Frame, SessionId};
 
 const LINES_PER_WRITE: usize = 1_000;
 
@@ -71,11 +73,11 @@ fn account(number: AccountId, attached: Attachments<'_>) -> String {
 
 /// Describes a deposit or withdrawal. Returns `None` for other commands.
 fn movement(
-    command: &AnyCommand<'_>,
+    command: &Command<'_>,
     attached: Attachments<'_>,
     configuration: &Configuration,
 ) -> Option<String> {
-    let AnyCommand::Base(Command::MoveMoney(body)) = command else { return None };
+    let Command::MoveMoney(body) = command else { return None };
     // Skip payments from the house fee account, since the wording below suits only external deposits and
     // withdrawals.
     attached.value::<HouseFees>().is_none().then_some(())?;
@@ -92,10 +94,10 @@ fn movement(
 
 /// Describes a command before it is sent.
 pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
-    let (command, attached) = (order.any_command()?, order.parts().1);
+    let (command, attached) = (order.command()?, order.attachments());
     Ok(movement(&command, attached, configuration).unwrap_or_else(|| {
         let exact =
-            exchange_schema::format_any_command(&command) + &exchange_schema::format_attachments(attached);
+            exchange_schema::format_command(&command) + &exchange_schema::format_attachments(attached);
         let words = describe_command(&command, attached, &Configured(configuration));
         words.map_or_else(|| exact.clone(), |words| format!("{words}\n  in the log: {exact}"))
     }))
@@ -104,7 +106,7 @@ pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> an
 /// Describes the committed frame of a command.
 fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
     let frame = Frame::read(bytes).context("a logger's frame cannot be read")?;
-    Ok(match movement(&frame.any_command()?, frame.attachments(), configuration) {
+    Ok(match movement(&frame.command()?, frame.attachments(), configuration) {
         Some(text) => {
             format!("{} {}: {text}", frame.position(), cluster::text::Utc(frame.header().timestamp))
         }
@@ -127,7 +129,7 @@ pub(super) fn result(
     for bytes in events {
         let event = Event::read(bytes).context("an event cannot be read")?;
         // Only the first slice of a settlement is fetched, and a part of the payments would be mistaken for all.
-        if matches!(event.contract(), Some(ContractEvent::PositionSettled(_))) {
+        if matches!(event.data(), Ok(EventData::PositionSettled(_))) {
             continue;
         }
         let balance = |available, withheld, currency| {
@@ -172,17 +174,15 @@ pub(super) fn result(
                 )
             }
             (Ok(EventData::AdministrationRefused(body)), _) => {
-                let reason = super::contract::rejection(&sent.any_command()?, body.reason)
+                let reason = super::contract::rejection(&sent.command()?, body.reason)
                     .unwrap_or(exchange_schema::format_rejection(body.reason));
                 bail!("the exchange rejects it: {reason}; nothing was changed")
             }
-            _ => match event.extra() {
-                Some(ExtraEvent::KeyChanged(body, key)) => {
-                    let done = if key.is_revoked == 0 { "created" } else { "revoked" };
-                    format!("API key {} of participant {} is {done}", { body.session }, { body.participant })
-                }
-                _ => exchange_schema::format_event(bytes),
-            },
+            (Ok(EventData::KeyChanged(body, key)), _) => {
+                let done = if key.is_revoked == 0 { "created" } else { "revoked" };
+                format!("API key {} of participant {} is {done}", { body.session }, { body.participant })
+            }
+            _ => exchange_schema::format_event(bytes),
         };
         lines.push(line);
         // Print in batches, since cancelling a large book produces millions of events. A rejection is always

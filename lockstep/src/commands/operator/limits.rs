@@ -9,6 +9,8 @@ use cluster::{AdminCommand, EngineMode, Role};
 use exchange::Limits;
 use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
 use exchange_control::commands;
+use exchange_messages::command::RaiseLimit;
+use exchange_messages::terms::EngineLimit;
 use launcher::stdout;
 use node::{Configuration, LimitUsage, Supplement};
 use serde_json::json;
@@ -18,8 +20,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use watch::board::StatusBoard;
 use watch::monitor::ClusterMonitor;
-use wire::command::{EngineLimit, RaiseLimit};
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText};
 
 /// How long to wait for an engine's report: each sends one twice a second.

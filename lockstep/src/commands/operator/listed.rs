@@ -2,14 +2,15 @@
 
 use anyhow::Context;
 use exchange_config::{Definitions, ExchangeConfiguration as _};
+use exchange_messages::contracts::Contract;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{Command, EventData, InstrumentId, Price, Symbol, contracts};
 use fix::amount::format as decimal;
 use lockstep::statement::escape;
 use node::Configuration;
 use std::collections::BTreeMap;
-use wire::contracts::{self, Contract};
-use wire::market::MarketTerms;
-use wire::terms::InstrumentTerms;
-use wire::{AnyCommand, Attachments, EventData, ExtraCommand, InstrumentId, Price, Symbol};
+use wire::Attachments;
 
 /// The terms of a contract.
 pub(super) struct ListedContract {
@@ -58,10 +59,10 @@ impl Listed {
 
     /// The lines that an operator should read before ending or settling a contract: its question, and who gets what. Empty
     /// for other commands.
-    pub(super) fn explain(&self, command: &AnyCommand<'_>) -> String {
+    pub(super) fn explain(&self, command: &Command<'_>) -> String {
         let (id, price) = match command {
-            AnyCommand::Extra(ExtraCommand::EndContract(body)) => (body.instrument, None),
-            AnyCommand::Extra(ExtraCommand::SettleContract(body)) => (body.instrument, Some(body.price)),
+            Command::EndContract(body) => (body.instrument, None),
+            Command::SettleContract(body) => (body.instrument, Some(body.price)),
             _ => return String::new(),
         };
         let found = self.contracts.values().find(|contract| { contract.terms.instrument } == id);

@@ -4,10 +4,11 @@ use super::commands::{ToCommands, instrument};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
+use exchange_messages::ParticipantId;
+use exchange_messages::market::{Delisted, MAX_FEE_TIERS};
 use node::Configuration;
-use wire::market::{Delisted, MAX_FEE_TIERS};
-use wire::terms::OperatorAction;
-use wire::{AttachmentBuffer, ParticipantId};
+use wire::AttachmentBuffer;
+use wire::operators::OperatorAction;
 
 /// The arguments of `lockstep market`.
 #[derive(Clone, Debug, clap::Args)]

@@ -5,7 +5,7 @@ use anyhow::bail;
 use cluster::status::Detail;
 use cluster::{AdminCommand, Role};
 use exchange_control::commands;
-use wire::terms::MassScope;
+use exchange_messages::terms::MassScope;
 
 /// The arguments of `lockstep open`.
 #[derive(Clone, Debug, clap::Args)]

@@ -5,9 +5,10 @@ use super::{InstructionClient, describe};
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::Command;
+use exchange_messages::terms::Permission;
+use exchange_schema::ExchangeAdminCommand;
 use std::io::Write;
-use wire::terms::Permission;
-use wire::{AnyCommand, Command};
 
 /// The order in which parts are sent: definitions, then restrictions, then what allows something. An
 /// interrupted command then allows no more than the finished one.
@@ -28,8 +29,7 @@ pub(super) fn prepare(
     client: &InstructionClient,
     out: &mut impl Write,
 ) -> anyhow::Result<Vec<AdminCommand>> {
-    let is_ranked =
-        |part: &AdminCommand| matches!(part.any_command(), Ok(AnyCommand::Base(base)) if rank(&base) > 0);
+    let is_ranked = |part: &AdminCommand| matches!(part.command(), Ok(command) if rank(&command) > 0);
     if parts.len() < 2 || !parts.iter().any(is_ranked) {
         return Ok(parts);
     }
@@ -38,10 +38,7 @@ pub(super) fn prepare(
         .context("the parts of this command cannot be checked, so nothing was changed")?;
     let mut ranked = Vec::new();
     for part in &parts {
-        let AnyCommand::Base(command) = part.any_command()? else {
-            ranked.push((0, part.clone()));
-            continue;
-        };
+        let command = part.command()?;
         if let Some(instrument) = log.missing_instrument(&command) {
             let terms =
                 configuration.venue().instruments.iter().find(|terms| { terms.instrument } == instrument);

@@ -4,7 +4,7 @@ use super::commands::ToCommands;
 use cluster::AdminCommand;
 use exchange_control::commands;
 use node::Configuration;
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 
 /// The arguments of `lockstep void-hold`.
 #[derive(Clone, Debug, clap::Args)]

@@ -46,8 +46,8 @@ impl Log {
             source_seq: SourceSeq(0),
             received: Nanos(0),
         };
-        let (body, attachments) = command.parts();
-        let length = frame::write_any(&mut to, origin, command.kind, body);
+        let (body, attachments) = command.parts(&exchange_schema::ExchangeSchema);
+        let length = frame::write_body(&mut to, origin, command.kind, body);
         let mut bytes = to[..length].to_vec();
         frame::attach(&mut bytes, attachments);
         self.last = frame::stamp(&mut bytes, self.last, Epoch(1), stamp);

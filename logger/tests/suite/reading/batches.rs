@@ -1,9 +1,13 @@
 //! The text of ledger batches and their events.
 
+use exchange_messages::batch::*;
+use exchange_messages::event::AccountStatusChanged;
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::*;
 use exchange_schema::{format_event, format_frame};
-use wire::batch::*;
-use wire::event::{self, AccountStatusChanged, EventMetadata, PublishingEngine};
-use wire::terms::{AccountStatus, OperatorAction, Overdraft};
+use wire::event;
+use wire::event::{EventMetadata, PublishingEngine};
+use wire::operators::OperatorAction;
 use wire::*;
 use zerocopy::IntoBytes;
 
@@ -22,9 +26,11 @@ fn batch_line(operations: &[u8]) -> String {
         source_seq: SourceSeq(1),
         received: Nanos(0),
     };
-    let (mut to, body) =
-        ([0; MAX_FRAME_LEN], extra::LedgerBatch { session: SessionId(5), client_seq: 9, token: 77 });
-    let length = frame::write_any(&mut to, origin, ExtraCommandKind::LedgerBatch as u8, body.as_bytes());
+    let (mut to, body) = (
+        [0; MAX_FRAME_LEN],
+        exchange_messages::command::LedgerBatch { session: SessionId(5), client_seq: 9, token: 77 },
+    );
+    let length = frame::write_body(&mut to, origin, CommandKind::LedgerBatch as u8, body.as_bytes());
     let (mut bytes, mut attached) = (to[..length].to_vec(), AttachmentBuffer::default());
     attached.add_bytes(AttachmentKind::Operations, operations);
     frame::attach(&mut bytes, attached.get());

@@ -1,10 +1,16 @@
 //! The text of every command and every event.
 
 use super::{FrameBuilder, dumped, write};
+use exchange_messages::command::*;
+use exchange_messages::event::*;
+use exchange_messages::extension::{Extended, GatewayRefusal, PossibleResend};
+use exchange_messages::terms::*;
+use exchange_messages::*;
 use journal::Stream;
 use wire::command::*;
-use wire::event::{self, *};
-use wire::extension::{Extended, GatewayRefusal, PossibleResend};
+use wire::event;
+use wire::event::*;
+use wire::operators::OperatorAction;
 use wire::*;
 
 fn id(text: &str) -> ClOrdId {
@@ -249,7 +255,11 @@ fn every_command() -> Vec<Vec<u8>> {
     frames.add(&RaiseLimit { limit: EngineLimit::Names, reserved: [0; 3], value: 5_000_000, act: act() });
     let via = AccountName::new(b"to-paris").unwrap();
     frames.add(&MoveAccount { account, via, act: act() });
-    assert_eq!(frames.all.len(), CommandKind::ALL.len(), "a new command wants a line here");
+    assert_eq!(
+        frames.all.len(),
+        CommandKind::ALL.iter().filter(|kind| kind.since().0 <= 5).count(),
+        "each command up to rules 5 has a line"
+    );
     frames.all
 }
 
@@ -530,7 +540,11 @@ fn every_event() -> Vec<Vec<u8>> {
             act: act(),
         },
     );
-    assert_eq!(events.0.len(), EventKind::ALL.len(), "a new event wants a line here");
+    assert_eq!(
+        events.0.len(),
+        EventKind::ALL.iter().filter(|kind| kind.since().0 <= 5).count(),
+        "each event up to rules 5 has a line"
+    );
     events.0
 }
 

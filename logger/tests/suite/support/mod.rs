@@ -11,6 +11,7 @@ use bus::{
 use cluster::{
     Envelope, IssuedIncarnation, LeaderHeartbeat, Message, NodeHeartbeat, PrepareResponse, control,
 };
+use exchange_messages::event::EpochStarted;
 use journal::{Journal, JournalError, Options, Stream};
 use logger::{
     DurableState, Extent, Log, LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings, PromiseFile,
@@ -27,7 +28,8 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use wire::command::{CommitStart, EpochStart, Tick};
-use wire::event::{self, EpochStarted, EventMetadata};
+use wire::event;
+use wire::event::EventMetadata;
 use wire::frame::{self, Origin};
 use wire::*;
 
@@ -738,12 +740,12 @@ impl History {
 
     /// Adds `count` frames, each of which `size` requests share.
     pub(crate) fn requests(&mut self, count: usize, size: usize) {
-        let id = wire::ClOrdId::new(b"id").unwrap();
-        let cancel = wire::command::CancelOrder {
+        let id = exchange_messages::ClOrdId::new(b"id").unwrap();
+        let cancel = exchange_messages::command::CancelOrder {
             session: SessionId(1),
             client_seq: 0,
-            instrument: wire::InstrumentId(1),
-            side: wire::command::Side::Buy,
+            instrument: exchange_messages::InstrumentId(1),
+            side: exchange_messages::terms::Side::Buy,
             reserved: [0; 3],
             cl_ord_id: id,
             orig_cl_ord_id: id,

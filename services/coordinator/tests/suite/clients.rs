@@ -1,10 +1,11 @@
 //! Requests of clients. Each has a reference of its own, by which the checks find all that it has caused in any cluster.
 
 use crate::cluster::Client;
+use exchange_messages::batch::{Action, Leg, Legs, Operation, Remit, Resolve, Transfer};
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{AttachmentKind, Money};
 use test_exchange::support::{EUR, account_name, cl_ord_id};
-use wire::batch::{Action, Leg, Legs, Operation, Remit, Resolve, Transfer};
-use wire::terms::{AmountRule, HoldAction, TransferMode};
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, Money};
+use wire::{AttachmentBuffer, Attachments};
 use zerocopy::IntoBytes;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

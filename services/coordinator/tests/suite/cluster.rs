@@ -2,23 +2,27 @@
 
 use crate::web_node::WebNode;
 use exchange::Limits;
+use exchange_messages::batch::{Action, BatchWriter, HistoryId, MovementId, Operation, Operations, Step};
+use exchange_messages::command::{
+    AssignSession, DefineCurrency, DefineParticipant, LedgerBatch, MoveAccount, MoveMoney, SetAccountStatus,
+};
+use exchange_messages::event::EventData;
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::terms::{AccountStatus, Overdraft, Transfer};
+use exchange_messages::{
+    AccountName, ClOrdId, CurrencyCode, ExchangeEvent, ExchangeRules, Money, ParticipantId, ParticipantName,
+    batch,
+};
 use std::rc::Rc;
 use test_exchange::support::{
     ALICE, BOB, EUR, GATEWAY, INCARNATION, Log, TestVenue, account_name, act, logon,
 };
 use test_exchange::support::{BANK, HOUSE};
 use transit::{Position, Refusal, Token};
-use wire::batch::{self, Action, BatchWriter, HistoryId, MovementId, Operation, Operations, Step};
-use wire::command::{
-    AccountStatus, AssignSession, DefineCurrency, DefineParticipant, EpochStart, MoveAccount, MoveMoney,
-    Overdraft, RulesVersion, SetAccountStatus, Transfer,
-};
-use wire::event::{EventData, PublishingEngine};
-use wire::extension::LedgerIdCheck;
-use wire::extra::{ExtraCommandBody, LedgerBatch};
+use wire::command::{EpochStart, RulesVersion};
+use wire::event::PublishingEngine;
 use wire::{
-    AccountName, AttachmentBuffer, Attachments, ClOrdId, CommandBody, CurrencyCode, Epoch, Event, Frame,
-    MAX_FRAME_LEN, Money, ParticipantId, ParticipantName, Rules, SessionId, frame,
+    AttachmentBuffer, Attachments, CommandBody, Epoch, Event, Frame, MAX_FRAME_LEN, Rules, SessionId, frame,
 };
 use zerocopy::{IntoBytes, TryFromBytes};
 
@@ -129,7 +133,7 @@ impl Cluster {
 
     fn send(&mut self, kind: u8, body: &[u8], attachments: Attachments<'_>) -> Option<Report> {
         let mut bytes = [0; MAX_FRAME_LEN];
-        let length = frame::write_any(&mut bytes, Log::origin(GATEWAY, INCARNATION), kind, body);
+        let length = frame::write_body(&mut bytes, Log::origin(GATEWAY, INCARNATION), kind, body);
         let mut bytes = bytes[..length].to_vec();
         frame::attach(&mut bytes, attachments);
         let frame = self.venue.log.stamp_frame(bytes);
@@ -193,8 +197,7 @@ impl Cluster {
         operations.iter().for_each(|it| batch.push(&Operation { check: self.check(participant, &it), ..it }));
         batch.attach_to(&mut attachments);
         let body = LedgerBatch { session, client_seq: 9, token: 1 };
-        self.send(LedgerBatch::KIND as u8, body.as_bytes(), attachments.get())
-            .expect("every request is answered")
+        self.send(LedgerBatch::KIND, body.as_bytes(), attachments.get()).expect("every request is answered")
     }
 
     pub(crate) fn open(&mut self, client: Client, name: AccountName) {
@@ -213,7 +216,7 @@ impl Cluster {
         let (direction, amount) = (Transfer::Deposit, Money(amount));
         let body = MoveMoney { account, currency: EUR, direction, reserved: 0, amount, act: act() };
         let attached = id.map(|id| AttachmentBuffer::of(&MovementId { id })).unwrap_or_default();
-        self.send(MoveMoney::KIND as u8, body.as_bytes(), attached.get());
+        self.send(MoveMoney::KIND, body.as_bytes(), attached.get());
     }
 
     pub(crate) fn move_account(&mut self, name: AccountName, to: usize) {

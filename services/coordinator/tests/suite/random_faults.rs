@@ -9,11 +9,12 @@ use crate::cluster::{
 };
 use crate::world::{PAIRS, Planted, World};
 use exchange::Limits;
+use exchange_messages::command::SetTrading;
+use exchange_messages::terms::{AccountStatus, Overdraft, Trading};
 use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::BTreeMap;
 use test_exchange::support::{LIMITS, account_name, act, cl_ord_id};
-use wire::command::{AccountStatus, Overdraft, SetTrading, Trading};
 use wire::{Nanos, Rules};
 
 /// So few ids are remembered that late repetitions concern forgotten ones.

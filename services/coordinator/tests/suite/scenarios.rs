@@ -3,11 +3,11 @@
 use crate::clients::{Kind, Payment};
 use crate::cluster::{Cluster, OTHER_SHOP, SHOP, STARTING_MONEY};
 use crate::world::World;
+use exchange_messages::terms::{AccountStatus, Overdraft};
 use std::collections::BTreeSet;
 use test_exchange::support::{LIMITS, account_name, cl_ord_id};
 use transit::{Outcome, Step};
 use wire::Nanos;
-use wire::command::{AccountStatus, Overdraft};
 
 const LONDON: usize = 0;
 const PARIS: usize = 1;

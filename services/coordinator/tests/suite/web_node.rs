@@ -2,19 +2,19 @@
 //! `transit`, as there.
 
 use crate::cluster::{COORDINATORS, Cluster, DECIMALS, NAMES, OTHER_SHOP, Report, SHOP};
+use exchange_messages::batch::{Action, Label, Operations, Rebook, Step};
+use exchange_messages::event::{EventData, MoneySent, RejectReason};
+use exchange_messages::terms::{HoldAction, TransferMode};
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, ExchangeEvent, Money, ParticipantId, batch,
+};
 use std::collections::BTreeMap;
 use test_exchange::support::EUR;
 use transit::{
     Amount, Entries, Entry, Instruction, Ledger, Links, Listed, Listing, PartnerListing, Poll, Remittance,
     Shares, StepResult, Token, UsedId, credit_id,
 };
-use wire::batch::{self, Action, Label, Operations, Rebook, Step};
-use wire::event::{EventData, MoneySent, RejectReason};
-use wire::terms::{HoldAction, TransferMode};
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Event, Money, Nanos, Outbound, ParticipantId,
-    Seq,
-};
+use wire::{Event, Nanos, Outbound, Seq};
 
 /// Small, so that books have several pages.
 const ENTRIES_IN_A_PAGE: usize = 10;

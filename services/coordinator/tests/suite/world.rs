@@ -7,11 +7,12 @@ use crate::web_node::WebNode;
 use coordinator::book::Comparison;
 use coordinator::fence::Stop;
 use coordinator::{Action, Answer, ClusterId, Coordinator, Event};
+use exchange_messages::AccountName;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use transit::{Outcome, Shares, Step, StepResult};
-use wire::{AccountName, Nanos};
+use wire::Nanos;
 
 pub(crate) const PAIRS: [[usize; 2]; 3] = [[0, 1], [0, 2], [1, 2]];
 /// The time limit for each answer.

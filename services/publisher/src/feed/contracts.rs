@@ -3,9 +3,10 @@
 use super::{FIRST_FEED_REFERENCE, Feed};
 use crate::itch::{CrossTrade, Head, TradingAction};
 use crate::listing::Listing;
+use exchange_messages::contracts::ContractState;
+use exchange_messages::event::ContractChanged;
+use exchange_messages::{InstrumentId, Price};
 use orders::Instrument;
-use wire::contracts::{ContractChanged, ContractState};
-use wire::{InstrumentId, Price};
 
 /// The reason in the Trading Action of a contract whose final price is known.
 const SETTLED: [u8; 4] = *b"SETL";

@@ -5,10 +5,10 @@ use super::{FIRST_FEED_REFERENCE, Feed, letter};
 use crate::itch::{
     AddOrder, Number, OrderCancel, OrderDelete, OrderExecuted, OrderExecutedWithPrice, OrderReplace, Stock,
 };
+use exchange_messages::event::Filled;
+use exchange_messages::terms::{OrderType, Side};
+use exchange_messages::{ExchangeRules, InstrumentId, OrderId, Qty, TradeId};
 use orders::{OrderQueue, RestingOrder};
-use wire::event::Filled;
-use wire::terms::{OrderType, Side};
-use wire::{InstrumentId, OrderId, Qty, TradeId};
 
 /// An order as consumers see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

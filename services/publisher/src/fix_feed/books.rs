@@ -2,10 +2,11 @@
 //! publishing thread.
 
 use super::updates::{Level, Status, Update, Updates};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, Price, Symbol};
 use market::{Trade, TradeStatus};
 use std::collections::BTreeMap;
-use wire::terms::Side;
-use wire::{InstrumentId, Nanos, Price, Symbol};
+use wire::Nanos;
 
 /// The order of per-side arrays: bids at index 0, offers at index 1.
 pub(super) const SIDES: [Side; 2] = [Side::Buy, Side::Sell];

@@ -5,12 +5,13 @@ use super::books::{Book, Changes, PublicBooks};
 use super::messages;
 use super::requests::{Action, RejectCode, Rejection, Request, Scope, id_rule};
 use super::subscription::{Refresh, Subscription};
+use exchange_messages::{InstrumentId, Symbol};
 use fix::error::Excerpt;
 use fix::tags::msg_type;
 use fix::{Config, DisconnectReason, MemoryOutbox, Output, Session};
 use node::TokenBucket;
 use std::collections::btree_map::{BTreeMap, Entry};
-use wire::{InstrumentId, Nanos, Symbol};
+use wire::Nanos;
 
 /// The maximum number of book subscriptions per session. Each symbol in a request counts as one.
 const MAX_SUBSCRIPTIONS: usize = 10_000;

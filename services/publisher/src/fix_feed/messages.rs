@@ -6,11 +6,11 @@ use super::books::{Book, SIDES};
 use super::requests::{Rejection, Scope};
 use super::updates::{Level, Status};
 use crate::calls::CallCause;
+use exchange_messages::auction::CallReason;
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{Price, Qty};
 use fix::{Fields, Version, tags, timestamp};
 use market::{Trade, TradeStatus};
-use wire::auction::CallReason;
-use wire::terms::{Phase, Side};
-use wire::{Price, Qty};
 
 /// MDEntryType(269) of a trade.
 const TRADE: char = '2';

@@ -9,6 +9,7 @@ use exchange_frontend::{
     IdentifiedConnection, LogonDecision, PasswordThread, PasswordVerifier, PendingLogonLimits, PendingLogons,
     REVOKED_TEXT,
 };
+use exchange_messages::customers::FixVersion;
 use gateway::{ConnectionId, ConnectionRejection, RejectedConnections, certified_comp_ids};
 use node::{Clock, Configuration, Shutdown, Started};
 use secrets::TlsIdentity;
@@ -25,7 +26,6 @@ use tokio::task::{AbortHandle, LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use wire::Nanos;
-use wire::customers::FixVersion;
 use zeroize::Zeroizing;
 
 /// How often the thread checks whether to stop, and the pause after a failure to accept.

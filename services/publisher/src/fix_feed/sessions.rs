@@ -1,13 +1,14 @@
 //! Tells the FIX thread about sessions that operators have created through the log, and about their
 //! passwords.
 
+use exchange_messages::customers::SessionLogin;
+use exchange_messages::{CompId, EventData, ExchangeEvent};
 use node::Shutdown;
 use seal::Peer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
-use wire::customers::SessionLogin;
-use wire::{Attachments, CompId, EventData, Outbound};
+use wire::Outbound;
 
 /// The pause before the loggers are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,17 +27,15 @@ pub(super) struct CreatedSession {
 #[derive(Clone, Debug)]
 pub(crate) struct SessionSender(pub(super) UnboundedSender<CreatedSession>);
 
-fn login_in(data: &EventData<'_>, attached: Attachments<'_>) -> Option<(CompId, SessionLogin)> {
-    let EventData::SessionNamed(named) = data else { return None };
-    Some((named.comp_id, attached.value()?))
+fn login_in(data: &EventData<'_>) -> Option<(CompId, SessionLogin)> {
+    let EventData::LoginChanged(named, login) = *data else { return None };
+    Some((named.comp_id, *login))
 }
 
 impl SessionSender {
     /// Passes on an event that creates a session or changes its password.
     pub(crate) fn handle(&self, event: &wire::Event<'_>) {
-        if let Some((comp_id, login)) =
-            event.data().ok().and_then(|data| login_in(&data, event.attachments()))
-        {
+        if let Some((comp_id, login)) = event.data().ok().and_then(|data| login_in(&data)) {
             let _ = self.0.send(CreatedSession { comp_id: comp_id.to_string(), login, is_earlier: false });
         }
     }
@@ -48,8 +47,8 @@ impl SessionSender {
         let usable = std::iter::repeat_with(|| ::archive::without_outdated(loggers));
         for logger in usable.take_while(|_| !shutdown.requested()).flatten() {
             let mut found = BTreeMap::new();
-            let read = follower::read_definitions(logger, &mut |data, attached| {
-                found.extend(login_in(data, attached).map(|(comp_id, login)| (comp_id.to_string(), login)));
+            let read = follower::read_definitions(logger, &mut |data, _| {
+                found.extend(login_in(data).map(|(comp_id, login)| (comp_id.to_string(), login)));
             });
             if read.is_ok_and(|last| last >= checkpoint) {
                 for (comp_id, login) in found {

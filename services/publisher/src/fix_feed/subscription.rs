@@ -4,8 +4,8 @@ use super::books::{Book, BookChanges, SIDES, rank};
 use super::messages::{Entry, UpdateAction};
 use super::requests::Scope;
 use super::updates::Level;
+use exchange_messages::terms::Side;
 use market::Trade;
-use wire::terms::Side;
 
 /// One member's subscription to one instrument.
 #[derive(Debug)]

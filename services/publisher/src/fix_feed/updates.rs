@@ -2,12 +2,13 @@
 
 use crate::Feed;
 use crate::calls::{PublicCall, moves_market_orders};
+use exchange_messages::contracts::ContractState;
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{InstrumentId, Price, Qty, Symbol};
 use market::{Change, Market, Trade, TradeStatus};
 use orders::{Instrument, Touched};
 use std::collections::BTreeMap;
-use wire::contracts::{ContractEvent, ContractState};
-use wire::terms::{Phase, Side};
-use wire::{Event, InstrumentId, Nanos, Price, Qty, Symbol};
+use wire::{Event, Nanos};
 
 /// The maximum backlog of updates for the FIX thread. On overflow the backlog is dropped and replaced by a
 /// full image of the market.
@@ -80,7 +81,7 @@ impl UpdateCollector {
                 waiting.push((trade.instrument, Update::LastTrade(last.copied())));
             }
         }
-        if let Some(ContractEvent::ContractChanged(changed)) = event.contract() {
+        if let Some(changed) = event.body::<exchange_messages::event::ContractChanged>() {
             let id = changed.instrument;
             if changed.contract.state == ContractState::Removed {
                 return waiting.push((id, Update::Removed));

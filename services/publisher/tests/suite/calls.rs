@@ -4,14 +4,16 @@ use crate::consumer::Consumer;
 use crate::consumer::levels::Levels;
 use crate::fix_members::{Client, Publisher, ROOMY};
 use crate::support::{each_event, limits};
+use exchange_messages::auction::{Call, Corridor, PriceControls};
+use exchange_messages::command::{BustTrade, NewOrder, SetPhase};
+use exchange_messages::terms::{OrderType, Phase, Side, TimeInForce};
+use exchange_messages::{Price, TradeId};
 use fix::Version;
 use persist::Reader;
 use publisher::{DepthFeed, Feed};
 use test_exchange::support::{ACME, ALICE, BOB, LIMITS, TestVenue, act, define, logon, order, with_terms};
-use wire::auction::{Call, Corridor, PriceControls};
-use wire::command::{BustTrade, NewOrder, RulesVersion, SetPhase};
-use wire::terms::{OrderType, Phase, Side, TimeInForce};
-use wire::{CommandBody, Nanos, Price, Rules, SessionId, TradeId};
+use wire::command::RulesVersion;
+use wire::{CommandBody, Nanos, Rules, SessionId};
 
 /// A venue with one instrument whose reference price is 10.00, and a consumer of each feed.
 struct Market {

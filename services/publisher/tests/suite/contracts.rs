@@ -3,16 +3,18 @@
 use crate::consumer::Consumer;
 use crate::fix_members::{Client, Publisher, ROOMY};
 use crate::support::{each_event, limits};
+use exchange_messages::command::*;
+use exchange_messages::command::{EndContract, ListContract, SettleContract};
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AttachmentKind, CurrencyCode, InstrumentId, Money, ParticipantName, Price, Qty, Symbol,
+};
 use fix::Version;
 use persist::Reader;
 use publisher::{DepthFeed, Feed};
 use test_exchange::support::*;
 use wire::command::*;
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::{
-    AttachmentBuffer, AttachmentKind, Attachments, CommandBody, CurrencyCode, ExtraCommandBody, InstrumentId,
-    Money, Nanos, ParticipantName, Price, Qty, Symbol,
-};
+use wire::{AttachmentBuffer, Attachments, CommandBody, Nanos};
 
 struct Market {
     venue: TestVenue,
@@ -51,9 +53,9 @@ impl Market {
         self.follow();
     }
 
-    fn operate<B: ExtraCommandBody>(&mut self, command: &B, attached: Attachments<'_>) {
+    fn operate<B: CommandBody>(&mut self, command: &B, attached: Attachments<'_>) {
         let (mut bytes, origin) = ([0; wire::MAX_FRAME_LEN], Log::origin(GATEWAY, INCARNATION));
-        let length = wire::frame::write_any(&mut bytes, origin, B::KIND as u8, command.as_bytes());
+        let length = wire::frame::write_body(&mut bytes, origin, B::KIND, command.as_bytes());
         let mut bytes = bytes[..length].to_vec();
         wire::frame::attach(&mut bytes, attached);
         let frame = self.venue.log.stamp_frame(bytes);

@@ -3,6 +3,9 @@
 use crate::consumer::levels::Levels;
 use crate::consumer::{Consumer, Order};
 use exchange::Exchange;
+use exchange_messages::event::{Liquidity, OrderView};
+use exchange_messages::terms::{InstrumentTerms, OrderType, Side};
+use exchange_messages::{EventData, ExchangeEvent, InstrumentId, Price, Qty};
 use market::{Candle, ClosedCandle, Resolution};
 use persist::Reader;
 use publisher::{DepthFeed, FIRST_FEED_REFERENCE, Feed};
@@ -13,9 +16,8 @@ use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::{AdoptedHistory, CommitStart, EpochStart, LoggerMember, MAX_LOGGERS, RulesVersion};
-use wire::event::{self, Liquidity, OrderView, PublishingEngine};
-use wire::terms::{InstrumentTerms, OrderType, Side};
-use wire::{Chain, Epoch, Event, EventData, InstrumentId, Nanos, NodeId, Price, Qty, Rules, Seq};
+use wire::event::PublishingEngine;
+use wire::{Chain, Epoch, Event, Nanos, NodeId, Rules, Seq, event};
 
 /// The interval, in commands, at which snapshots are compared.
 const JOINS_EVERY: usize = 97;
@@ -90,7 +92,7 @@ impl Consumers {
             let change = self.feed.apply(&event, &mut |candle| self.closed.push(candle)).unwrap();
             self.depths.apply(&event, &change, &self.feed);
             if event.header().copied().is_none() && event.compact_transfers().is_none() {
-                let data = event.data().unwrap();
+                let data = event.stored().unwrap();
                 if let EventData::Filled(fill) = data
                     && { fill.order.terms }.side == Side::Buy
                 {
@@ -278,7 +280,7 @@ fn feed() -> Feed {
 /// about it.
 fn check_entries(command: &OwnedCommand, events: &[Vec<u8>], messages: &[u8]) {
     let triggered =
-        |bytes: &Vec<u8>| matches!(Event::read(bytes).unwrap().data(), Ok(EventData::Triggered(_)));
+        |bytes: &Vec<u8>| matches!(Event::read(bytes).unwrap().stored(), Ok(EventData::Triggered(_)));
     if !matches!(command, OwnedCommand::NewOrder(_) | OwnedCommand::ReplaceOrder(_))
         || events.iter().any(triggered)
     {

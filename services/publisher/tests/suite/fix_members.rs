@@ -2,15 +2,16 @@
 
 use crate::stock;
 use crate::support::{each_event, limits, run_randomly};
+use exchange_messages::command::{BustTrade, CorrectTrade, SetPhase};
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{EventData, ExchangeEvent, Price, Qty, TradeId};
 use fix::{Config, Version};
 use market::Market;
 use publisher::Feed;
 use publisher::fix_feed::{Member, MemberLimits, PublicBooks, UpdateCollector};
 use std::collections::BTreeMap;
 use test_exchange::support::{ACME, ALICE, BOB, LIMITS, TestVenue, act, define, logon, order};
-use wire::command::{BustTrade, CorrectTrade, SetPhase};
-use wire::terms::{Phase, Side};
-use wire::{CommandBody, EventData, Nanos, Price, Qty, Rules, TradeId};
+use wire::{CommandBody, Nanos, Rules};
 
 const NOW: Nanos = Nanos(1_800_000_000 * Nanos::SECOND.0);
 pub(crate) const ROOMY: MemberLimits = MemberLimits { unsent_bytes: 1 << 20, rate: 0 };
@@ -338,10 +339,10 @@ fn however_the_updates_are_batched_each_subscriber_has_the_books_and_every_trade
         [(Version::Fix44, 0, 1), (Version::Fix42, 3, 1), (Version::Fix44, 1, 1), (Version::Fix42, 2, 0)];
     let (mut publisher, mut clients, mut commands) = (Publisher::new(), Vec::new(), 0_usize);
     let (mut received, mut trades) = (scopes.map(|_| Received::default()), BTreeMap::new());
-    let is_subscribed = |instrument: wire::InstrumentId| instrument.0 <= 4;
+    let is_subscribed = |instrument: exchange_messages::InstrumentId| instrument.0 <= 4;
     run_randomly(20_261_227, 12_000, &[Rules(2), Rules(4), exchange::RULES], |venue| {
         publisher.apply(venue);
-        each_event(venue, |event| match event.data() {
+        each_event(venue, |event| match event.stored() {
             _ if clients.is_empty() => {}
             Ok(EventData::Filled(fill)) if is_subscribed(fill.order.terms.instrument) => {
                 _ = trades.insert({ fill.trade }.0, ({ fill.last_price }.0, { fill.last_qty }.0));

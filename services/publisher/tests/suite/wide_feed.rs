@@ -1,15 +1,17 @@
 //! The wide feed has every order and trade in full, whatever ITCH's fields hold.
 
 use crate::support::{each_event, limits, run_randomly};
+use exchange_messages::command::DefineInstrument;
+use exchange_messages::terms::{InstrumentTerms, Side};
+use exchange_messages::{Price, Qty, Symbol};
 use node::configuration::FeedFormat;
 use persist::Reader;
 use publisher::Feed;
 use publisher::blocks::Blocks;
 use std::collections::BTreeMap;
 use test_exchange::support::{ACME, ALICE, BOB, LIMITS, TestVenue, logon, order};
-use wire::command::{DefineInstrument, RulesVersion};
-use wire::terms::{InstrumentTerms, Side};
-use wire::{Price, Qty, Rules, Symbol};
+use wire::Rules;
+use wire::command::RulesVersion;
 
 /// The widths of each message's fields after its head, as the specification has them: `None` for a price or a quantity, 0 for a symbol.
 fn layout(kind: u8) -> &'static [Option<usize>] {

@@ -2,21 +2,21 @@
 
 use crate::history::ExchangeHistory;
 use crate::queries::{ask, columns, python, query, write};
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{EndContract, EndDay, ListContract, NewOrder, RaiseLimit, SettleContract};
+use exchange_messages::contracts::ReduceOnly;
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{EngineLimit, Side};
+use exchange_messages::{
+    AccountId, AttachmentKind, CommandKind, CurrencyId, InstrumentId, Price, Qty, Symbol,
+};
 use follower::View as _;
 use persist::Reader;
 use reporter::parts::StoreProgress;
 use reporter::{Reporter, Settings};
 use serde_json::json;
 use test_exchange::support::{ALICE, BOB, act, order, with_terms};
-use wire::attachment::KeepPhases;
-use wire::command::{EndDay, EngineLimit, NewOrder, RaiseLimit, Side};
-use wire::contracts::ReduceOnly;
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::market::Fees;
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, Attachments, CommandKind, CurrencyId, Event,
-    ExtraCommandKind, InstrumentId, Nanos, Price, Qty, Symbol,
-};
+use wire::{AttachmentBuffer, Attachments, Event, Nanos};
 use zerocopy::IntoBytes;
 
 const QUESTION: &str = "Will it rain in Zürich?";
@@ -41,7 +41,7 @@ fn history() -> ExchangeHistory {
     let mut attached = AttachmentBuffer::default();
     attached.add_bytes(AttachmentKind::Description, QUESTION.as_bytes());
     attached.add_bytes(AttachmentKind::FeeSchedule, Fees { maker: 0, taker: 10_000 }.as_bytes());
-    history.execute_with(ExtraCommandKind::ListContract as u8, listing.as_bytes(), attached.get());
+    history.execute_with(CommandKind::ListContract as u8, listing.as_bytes(), attached.get());
     for (session, account, id, side, qty, price) in [
         (ALICE, 1, "a1", Side::Buy, 10, 60),
         (BOB, 3, "b1", Side::Sell, 10, 60),
@@ -57,9 +57,9 @@ fn history() -> ExchangeHistory {
     }
     (0..2).for_each(|_| history.pause());
     let end = EndContract { instrument: RAIN, at: Nanos(0), act };
-    history.execute_with(ExtraCommandKind::EndContract as u8, end.as_bytes(), none);
+    history.execute_with(CommandKind::EndContract as u8, end.as_bytes(), none);
     let settle = SettleContract { instrument: RAIN, price: Price(100), act };
-    history.execute_with(ExtraCommandKind::SettleContract as u8, settle.as_bytes(), none);
+    history.execute_with(CommandKind::SettleContract as u8, settle.as_bytes(), none);
     for _ in 0..2 {
         let keep_phases = AttachmentBuffer::of(&KeepPhases(1));
         history.execute_with(CommandKind::EndDay as u8, EndDay { act }.as_bytes(), keep_phases.get());

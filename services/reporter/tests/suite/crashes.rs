@@ -4,6 +4,7 @@
 use crate::expected::{ExpectedRows, RowSummary, comparable, rows};
 use crate::history::ExchangeHistory;
 use bytes::Bytes;
+use exchange_messages::calendar::Date;
 use follower::View as _;
 use node::configuration::Destination;
 use object_store::memory::InMemory;
@@ -14,7 +15,6 @@ use reporter::parts::{File, Table, Task};
 use reporter::{Reporter, Settings, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
-use wire::calendar::Date;
 use wire::{Event, Nanos, Outbound};
 
 const CLUSTER: u64 = 7;

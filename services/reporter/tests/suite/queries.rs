@@ -2,6 +2,13 @@
 //! DuckDB or PostgreSQL is not installed (`.ci/install-tools` installs both).
 
 use crate::history::ExchangeHistory;
+use exchange_messages::command::{
+    BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder, SetPhase,
+};
+use exchange_messages::terms::{Checks, InstrumentTerms, OrderType, Phase, Side, Terms};
+use exchange_messages::{
+    AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, Price, Qty, Symbol, TradeId,
+};
 use follower::View as _;
 use node::configuration::Destination;
 use reporter::contracts::{ContractChange, PaidTrade};
@@ -18,14 +25,8 @@ use std::process::{Child, Command, Output, Stdio};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{ALICE, BOB, cancel, order, with_terms};
 use testing::skip::{has, needs};
-use wire::command::{
-    BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder,
-    OperatorAction, SetPhase, Side,
-};
-use wire::terms::{Checks, InstrumentTerms, OrderType, Phase, Terms};
-use wire::{
-    AccountId, CurrencyCode, CurrencyId, Event, InstrumentId, Money, Price, Qty, SessionId, Symbol, TradeId,
-};
+use wire::operators::OperatorAction;
+use wire::{Event, SessionId};
 
 const DOCUMENT: &str = include_str!("../../../../docs/reference/reports.md");
 const CAROL: SessionId = SessionId(3);
@@ -375,7 +376,7 @@ fn a_day_imported_into_postgresql_repeatedly_is_there_once() {
 /// prepare DuckDB for that day.
 fn day_of_fractions(directory: &Path) -> Vec<String> {
     let (act, currency, direction) =
-        (OperatorAction::default(), CurrencyId(3), wire::terms::Transfer::Deposit);
+        (OperatorAction::default(), CurrencyId(3), exchange_messages::terms::Transfer::Deposit);
     let instrument =
         |id, symbol: &[u8], price_decimals, quantity_decimals, checks, currency| -> OwnedCommand {
             let plain = InstrumentTerms::plain(

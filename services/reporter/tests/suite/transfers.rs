@@ -2,6 +2,18 @@
 
 use crate::history::ExchangeHistory;
 use crate::queries::{ask, columns, python, query, write};
+use exchange_messages::batch::{
+    Action, BatchWriter, CompactEvents, Leg, MovementId, Operation, Reverses, ValueDate,
+};
+use exchange_messages::command::{
+    DefineCurrency, DefineInstrument, LedgerBatch, MoveMoney, MoveShares, NewOrder, TransferMoney,
+};
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{Checks, HoldAction, InstrumentTerms, Side, Transfer};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, Command, CommandKind, CurrencyCode, CurrencyId, InstrumentId, Money,
+    Price, Qty, Symbol, batch,
+};
 use follower::View as _;
 use persist::Reader;
 use reporter::parts::StoreProgress;
@@ -10,19 +22,9 @@ use serde_json::json;
 use test_exchange::support::{
     ALICE, BOB, account_name, cl_ord_id, hold, order, resolve, transfer, with_terms,
 };
-use wire::batch::{
-    self, Action, BatchWriter, CompactEvents, Leg, MovementId, Operation, Reverses, ValueDate,
-};
-use wire::command::{
-    DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder, OperatorAction, RulesVersion,
-    TransferMoney,
-};
-use wire::extra::LedgerBatch;
-use wire::terms::{Checks, HoldAction, InstrumentTerms, Side, Transfer};
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, ClOrdId, Command, CommandKind, CurrencyCode, CurrencyId,
-    Event, ExtraCommandKind, InstrumentId, Money, Nanos, Price, Qty, Rules, Symbol,
-};
+use wire::command::RulesVersion;
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, Event, Nanos, Rules};
 use zerocopy::IntoBytes;
 
 const METADATA: &str = r#"{"for":"café"}"#;
@@ -42,7 +44,7 @@ fn send(history: &mut ExchangeHistory, action: Action<'_>, details: &AttachmentB
     writer.push(&Operation::new(action, details.get()));
     writer.attach_to(&mut attached);
     let body = LedgerBatch { session: ALICE, client_seq: 9, token: 1 };
-    history.execute_with(ExtraCommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
+    history.execute_with(CommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
 }
 
 fn send_as_operation(history: &mut ExchangeHistory, command: Command<'_>, details: &AttachmentBuffer) {
@@ -137,7 +139,7 @@ fn each_transfer_of_a_compact_event_has_its_rows_also_if_a_file_is_full_after_th
         }
         writer.attach_to(&mut attached);
         let body = LedgerBatch { session: ALICE, client_seq: 9, token: 1 };
-        history.execute_with(ExtraCommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
+        history.execute_with(CommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
     }
     (0..3).for_each(|_| history.pause());
     activate(&mut history, 6);

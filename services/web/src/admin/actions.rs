@@ -13,12 +13,14 @@ use axum::response::{IntoResponse, Response};
 use cluster::AdminCommand;
 use exchange_control::commands::InvalidField;
 pub(super) use exchange_control::commands::{price, quantity, units};
+use exchange_messages::keys::TokenHash;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::keys::TokenHash;
-use wire::terms::{InstrumentTerms, OperatorAction};
-use wire::{AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId, ReasonText, TextError};
+use wire::operators::OperatorAction;
+use wire::{ReasonText, TextError};
 
 /// The body of a request, without its `reason`. The doc comment of the type describes the endpoint.
 pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {

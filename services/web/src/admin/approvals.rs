@@ -20,14 +20,15 @@ use base64::prelude::BASE64_STANDARD;
 use cluster::{
     AdminCommand, Instruction, OperatorRequest, OperatorSignature, Priority, SignedInstruction, control,
 };
+use exchange_schema::ExchangeAdminCommand;
 use exchange_schema::ExchangeSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use utoipa::ToSchema;
-use wire::extra::WithdrawProposal;
-use wire::terms::OperatorAction;
+use wire::command::WithdrawProposal;
+use wire::operators::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText};
 
 const MAX_WAITING: usize = 1_000;
@@ -83,7 +84,7 @@ impl Admin {
     fn approved(&self, id: u64) -> Option<(Instruction, SignedInstruction)> {
         let (instruction, signed) = decode(&self.results.0.proposed(id)?)?;
         let OperatorRequest::Command(command) = &instruction.request else { return None };
-        let has_result = self.results.0.get(command.parts().1.value()?).is_some();
+        let has_result = self.results.0.get(command.attachments().value()?).is_some();
         (has_result && instruction.id == id).then_some((instruction, signed))
     }
 }
@@ -186,7 +187,7 @@ pub(super) async fn discard(
         let why = ReasonText::new(b"discarded").expect("it is short");
         let attribution = OperatorAction { by: operator.name, why };
         let withdrawal =
-            AdminCommand::of_extra(&WithdrawProposal { id: *id, proposed: command.kind, act: attribution });
+            AdminCommand::of(&WithdrawProposal { id: *id, proposed: command.kind, act: attribution });
         let outcome = admin.execute(&operator, withdrawal, attribution).await?;
         if outcome.status != Stage::Done {
             return Ok(respond(&outcome));
@@ -242,7 +243,7 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
     }
     // Forward only ordinary commands. A rules activation must go through the console, which first checks that
     // all nodes support the version.
-    let is_ordinary_command = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
+    let is_ordinary_command = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != exchange_messages::CommandKind::RulesVersion as u8);
     if !is_ordinary_command {
         return Err(Problem::rule(
             "instruction",

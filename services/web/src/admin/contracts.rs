@@ -8,12 +8,11 @@ use crate::contracts::ListedContract;
 use crate::json::Decimals;
 use crate::listing::FeeTier;
 use cluster::AdminCommand;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{AttachmentKind, CommandKind, InstrumentId, Price, Qty, Symbol, command};
 use serde_json::Value;
-use wire::event::RejectReason;
-use wire::terms::InstrumentTerms;
-use wire::{
-    AttachmentBuffer, AttachmentKind, ExtraCommandKind, InstrumentId, Nanos, Price, Qty, Symbol, extra,
-};
+use wire::{AttachmentBuffer, Nanos};
 
 const EXPIRY_TIME: &str = "expiryTime";
 
@@ -93,7 +92,7 @@ impl Action for ListContract {
         )?;
         let units = InstrumentTerms::plain(InstrumentId(0), symbol, price_decimals, Price(1), Qty(1))
             .with_quantity_decimals(quantity_decimals);
-        let command = extra::ListContract {
+        let command = command::ListContract {
             symbol,
             currency: context.asset("currency", &self.currency)?.0,
             price_decimals,
@@ -113,7 +112,7 @@ impl Action for ListContract {
         attach_minimum(self.minimum_value.as_deref(), &terms, context, &mut attached)?;
         self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;
         check_terms(&terms, &attached)?;
-        Ok(AdminCommand::of_extra(&command).with(attached.get()))
+        Ok(AdminCommand::of(&command).with(attached.get()))
     }
 }
 
@@ -130,7 +129,7 @@ impl Action for EndContract {
                 "expiryTime must be in the future: leave it out to stop trading now",
             ));
         }
-        Ok(AdminCommand::of_extra(&extra::EndContract {
+        Ok(AdminCommand::of(&command::EndContract {
             instrument,
             at: at.unwrap_or(Nanos(0)),
             act: context.attribution,
@@ -148,7 +147,7 @@ impl Action for SettleContract {
             let cap = Decimals::of(terms).price_text(contract.cap);
             return Err(invalid("price", format!("price must not be above the cap, {cap}")));
         }
-        Ok(AdminCommand::of_extra(&extra::SettleContract {
+        Ok(AdminCommand::of(&command::SettleContract {
             instrument: terms.instrument,
             price,
             act: context.attribution,
@@ -158,9 +157,9 @@ impl Action for SettleContract {
 
 /// The field at fault and the explanation, if the engine has rejected one of these commands.
 pub(super) fn explain_rejection(kind: u8, reason: RejectReason) -> Option<(&'static str, &'static str)> {
-    use ExtraCommandKind::{EndContract, ListContract, SettleContract};
+    use CommandKind::{EndContract, ListContract, SettleContract};
     use RejectReason as R;
-    Some(match (ExtraCommandKind::of(kind)?, reason) {
+    Some(match (CommandKind::of(kind)?, reason) {
         (ListContract, R::AlreadyDefined) => {
             ("symbol", "the symbol is in use, or its contract was removed less than 30 days ago")
         }

@@ -9,12 +9,12 @@ use crate::directory::CUSTOMERS;
 use axum::extract::State;
 use axum::response::Response;
 use cluster::AdminCommand;
+use exchange_messages::command::{SetCustomerLimits, SetCustomerTerms};
+use exchange_messages::customers::CustomerTerms;
+use exchange_messages::{ParticipantId, terms};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::customers::CustomerTerms;
-use wire::extra::{SetCustomerLimits, SetCustomerTerms};
-use wire::{ParticipantId, terms};
 
 choice!(
     /// The self-trade prevention mode for a customer's orders that request none.
@@ -112,7 +112,7 @@ impl Action for ChangeTerms {
         let before = context.state.directory.rules_7.terms_set_for(participant);
         let self_trade = self.self_trade.map_or(before.self_trade, Into::into);
         let terms = CustomerTerms { accounts, holdings, open_orders, holds, keys, self_trade };
-        Ok(AdminCommand::of_extra(&SetCustomerTerms { participant, terms, act: context.attribution }))
+        Ok(AdminCommand::of(&SetCustomerTerms { participant, terms, act: context.attribution }))
     }
 }
 
@@ -125,6 +125,6 @@ impl Action for ChangeCustomerLimits {
         let given =
             ChangeLimits { account, symbol, order_quantity, order_value, position, day_volume, open_orders };
         let (instrument, limits) = given.limits(context)?;
-        Ok(AdminCommand::of_extra(&SetCustomerLimits { instrument, limits, act: context.attribution }))
+        Ok(AdminCommand::of(&SetCustomerLimits { instrument, limits, act: context.attribution }))
     }
 }

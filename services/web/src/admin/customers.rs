@@ -6,15 +6,14 @@ use crate::api::{Problem, keys};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
+use exchange_messages::command::{CreateCustomer, OpenAccountFor, SetLimits, SetPermission, SetSession};
+use exchange_messages::customers::{FixVersion, SessionLogin};
+use exchange_messages::keys::{Scopes, TokenHash};
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::RiskLimits;
+use exchange_messages::{AccountName, CompId, InstrumentId, Money, ParticipantName, Qty, terms};
 use serde_json::Value;
-use wire::command::{SetLimits, SetPermission};
-use wire::customers::{FixVersion, SessionLogin};
-use wire::extra::{CreateCustomer, OpenAccountFor, SetSession};
-use wire::keys::{Scopes, TokenHash};
-use wire::terms::{self, RiskLimits};
-use wire::{
-    AccountName, AttachmentBuffer, CompId, InstrumentId, Money, Nanos, ParticipantName, Qty, SessionId,
-};
+use wire::{AttachmentBuffer, Nanos, SessionId};
 
 choice!(
     /// Whether a participant's identity is verified. Only a verified one trades and pays; `suspended` also cancels its orders.
@@ -201,7 +200,7 @@ impl Action for NewCustomer {
             token: scopes.map_or(TokenHash::NONE, |_| context.new_secret()),
             act: context.attribution,
         };
-        Ok(AdminCommand::of_extra(&body).with(attached.get()))
+        Ok(AdminCommand::of(&body).with(attached.get()))
     }
 }
 
@@ -237,7 +236,7 @@ impl Action for NewAccount {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, (account, attached)) =
             (context.participant(self.participant)?, new_name(&self.account)?);
-        Ok(AdminCommand::of_extra(&OpenAccountFor { participant, account, act: context.attribution })
+        Ok(AdminCommand::of(&OpenAccountFor { participant, account, act: context.attribution })
             .with(attached.get()))
     }
 }
@@ -375,7 +374,7 @@ impl Action for ChangeSession {
             password,
             account: context.state.default_account(participant).unwrap_or_default(),
         };
-        Ok(AdminCommand::of_extra(&SetSession { participant, comp_id, login, act: context.attribution }))
+        Ok(AdminCommand::of(&SetSession { participant, comp_id, login, act: context.attribution }))
     }
 }
 

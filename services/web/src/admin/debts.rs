@@ -6,10 +6,10 @@ use crate::json::{amount, names};
 use crate::state::ExchangeState;
 use axum::extract::State;
 use axum::response::Response;
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Qty};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{AccountId, CurrencyId, InstrumentId, Qty};
 
 /// The balances that are still negative after a bust or correction.
 #[derive(Serialize, ToSchema)]

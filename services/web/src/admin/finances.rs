@@ -13,11 +13,12 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject};
 use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
+use exchange_messages::CurrencyId;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 use utoipa::ToSchema;
-use wire::{CurrencyId, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 answers! {
     /// Every currency and asset by group of accounts.

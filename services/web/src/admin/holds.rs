@@ -10,9 +10,11 @@ use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use cluster::AdminCommand;
 use exchange_control::commands;
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountName, Command};
+use exchange_schema::ExchangeAdminCommand;
 use std::sync::Arc;
-use wire::event::RejectReason;
-use wire::{AccountName, AnyCommand, Command, Outbound};
+use wire::Outbound;
 
 requests! {
     /// Releases a hold that a customer placed. Holds of services and money in transit cannot be voided.
@@ -57,8 +59,8 @@ pub(super) fn name_blocking_holds(
     command: Option<&AdminCommand>,
     state: &ExchangeState,
 ) -> Problem {
-    let rejected = command.filter(|_| reason == RejectReason::AccountInUse).map(AdminCommand::any_command);
-    let Some(Ok(AnyCommand::Base(Command::SetAccountStatus(body)))) = rejected else { return problem };
+    let rejected = command.filter(|_| reason == RejectReason::AccountInUse).map(AdminCommand::command);
+    let Some(Ok(Command::SetAccountStatus(body))) = rejected else { return problem };
     let (holds, _) = state.wallet.holds.towards(body.account, Outbound(u64::MAX), 1);
     let Some(hold) = holds.first() else { return problem };
     let (id, payer) = ({ hold.id }.to_string(), state.wallet.name(hold.account));

@@ -7,14 +7,15 @@ use cluster::AdminCommand;
 use decimals::decimal::decimals_of;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_control::commands;
-use wire::auction::{Corridor, PriceControls};
-use wire::command::{DefineCurrency, DefineInstrument, SetBands};
-use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
-use wire::operators::{FirstFree, KeepHalts};
-use wire::terms::{self, Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
-use wire::{
-    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId,
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::{DefineCurrency, DefineInstrument, SetBands};
+use exchange_messages::market::{BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
+use exchange_messages::operators::{FirstFree, KeepHalts};
+use exchange_messages::terms::{Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
+use exchange_messages::{
+    AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId, market, terms,
 };
+use wire::AttachmentBuffer;
 use zerocopy::IntoBytes;
 
 /// The most decimals of an asset, and of a price.
@@ -169,7 +170,7 @@ impl Action for AddAsset {
             context.state.ledger.currencies.keys().copied().chain(configured).max().unwrap_or_default();
         let (currency, code) = (CurrencyId(highest.0 + 1), text("code", &self.code, CurrencyCode::new)?);
         let command = DefineCurrency { currency, decimals: self.decimals, reserved: [0; 5], code };
-        Ok(AdminCommand::of(&command).with_value(&FirstFree(1)))
+        Ok(AdminCommand::of_with(&command, &FirstFree(1)))
     }
 }
 
@@ -357,7 +358,7 @@ impl Action for ChangePhase {
             Some(true) if self.symbol.is_some() => {
                 Err(invalid("keepHalts", "keepHalts is for all instruments: leave out symbol"))
             }
-            Some(true) => Ok(command.with_value(&KeepHalts(1))),
+            Some(true) => Ok(command.with_value(&exchange_schema::ExchangeSchema, &KeepHalts(1))),
             _ => Ok(command),
         }
     }

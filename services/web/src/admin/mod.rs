@@ -52,13 +52,13 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use description::Endpoint;
+use exchange_messages::keys::TokenHash;
 use http_common::openapi::for_generators;
 use node::Started;
 use secrets::LiveOperators;
 use std::net::IpAddr;
 use std::sync::Arc;
 use wire::SessionId;
-use wire::keys::TokenHash;
 
 const SIGN_IN: &str = "/admin/v1/signIn";
 

@@ -4,9 +4,9 @@ use super::actions::{Action, Context, requests};
 use crate::api::Problem;
 use cluster::AdminCommand;
 use exchange_control::commands;
+use exchange_messages::market::HouseFees;
+use exchange_messages::terms::Transfer;
 use wire::AttachmentBuffer;
-use wire::market::HouseFees;
-use wire::terms::Transfer;
 
 /// Where the money comes from or goes.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]

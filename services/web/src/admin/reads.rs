@@ -21,15 +21,16 @@ use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::actions::Names;
 use exchange_control::trial_balance::{self, Group};
+use exchange_messages::customers::{FIRST_CREATED, FixVersion};
+use exchange_messages::keys::TokenHash;
+use exchange_messages::terms::{Phase, RiskLimits};
+use exchange_messages::{AccountId, AccountName, InstrumentId, Money, ParticipantId, Qty};
 use orders::{Execution, ExecutionState};
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::customers::{FIRST_CREATED, FixVersion};
-use wire::keys::TokenHash;
-use wire::terms::{Phase, RiskLimits};
-use wire::{AccountId, AccountName, InstrumentId, Money, ParticipantId, Qty, Rules};
+use wire::Rules;
 
 pub(super) const OVERVIEW: &str = "/admin/v1/overview";
 /// The usage of an engine limit, in percent, at which the overview shows an alert.
@@ -313,7 +314,7 @@ pub(super) async fn assets(
     let report =
         if has_totals { Some(super::finances::sum(&admin, Vec::new(), false).await.0) } else { None };
     let state = admin.app.state();
-    let asset = |(id, currency): (&wire::CurrencyId, &crate::ledger::Currency)| {
+    let asset = |(id, currency): (&exchange_messages::CurrencyId, &crate::ledger::Currency)| {
         // The three figures must come from one position of the log.
         let summed = |counts: fn(&Group) -> bool| {
             let totals = report.as_ref()?.totals(counts);

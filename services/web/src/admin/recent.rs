@@ -3,10 +3,11 @@
 //! The supervisors execute each instruction only once, so a retried request causes no new event. Keeping the
 //! results lets any web node give a retry the same response as the original request.
 
+use exchange_messages::AttachmentKind;
 use std::collections::{BTreeMap, VecDeque};
 use tokio::sync::watch;
 use wire::operators::Receipt;
-use wire::{AttachmentKind, Attachments, OperatorName};
+use wire::{Attachments, OperatorName};
 
 /// How many results are kept. Older ones are in the audit trail.
 const MAX_KEPT: usize = 20_000;

@@ -2,64 +2,64 @@
 
 use crate::api::{Code, Problem};
 use axum::http::StatusCode;
-use wire::event::RejectReason;
-use wire::{CommandKind, ExtraCommandKind};
+use exchange_messages::CommandKind;
+use exchange_messages::event::RejectReason;
 
 /// Explains to an operator what the engine's reject reason means for a command of this kind. Returns `None`
 /// if there is no prepared text for the reason.
 fn explain_rejection(kind: u8, reason: RejectReason) -> Option<&'static str> {
-    use CommandKind::{CorrectTrade, DefineCurrency, SetAccountStatus};
-    use ExtraCommandKind::{
-        CreateCustomer, OpenAccountFor, Propose, SetCustomerTerms, SetReference, SetSession, VoidHold,
+    use CommandKind::{
+        CorrectTrade, CreateCustomer, DefineCurrency, OpenAccountFor, Propose, SetAccountStatus,
+        SetCustomerTerms, SetReference, SetSession, VoidHold,
     };
     use RejectReason as R;
-    Some(match (reason, CommandKind::of(kind), ExtraCommandKind::of(kind)) {
-        (R::AlreadyDefined, _, Some(CreateCustomer | OpenAccountFor)) => "an account has this name already",
-        (R::AlreadyDefined, _, Some(SetSession)) => {
+    Some(match (reason, CommandKind::of(kind)) {
+        (R::AlreadyDefined, Some(CreateCustomer | OpenAccountFor)) => "an account has this name already",
+        (R::AlreadyDefined, Some(SetSession)) => {
             "the CompID is that of a [[session]], or of a session with another owner or FIX version"
         }
-        (R::AlreadyDefined, ..) => "the name is taken",
-        (R::AccountNotPermitted, _, Some(CreateCustomer | OpenAccountFor)) => {
+        (R::AlreadyDefined, _) => "the name is taken",
+        (R::AccountNotPermitted, Some(CreateCustomer | OpenAccountFor)) => {
             "another participant has an account of this name: send no money there, and choose another name"
         }
-        (R::NotPermitted, _, Some(CreateCustomer | OpenAccountFor)) => {
+        (R::NotPermitted, Some(CreateCustomer | OpenAccountFor)) => {
             "the name is reserved for another participant, the payment service or the account of another cluster"
         }
-        (R::AccountStatus, Some(SetAccountStatus), _) => "the account is closed permanently",
-        (R::OutOfRange, Some(DefineCurrency), _) => "there is no capacity for it: raise the limit currencies",
-        (R::OutOfRange, Some(CorrectTrade), _) => {
+        (R::AccountStatus, Some(SetAccountStatus)) => "the account is closed permanently",
+        (R::OutOfRange, Some(DefineCurrency)) => "there is no capacity for it: raise the limit currencies",
+        (R::OutOfRange, Some(CorrectTrade)) => {
             "price and quantity must be above zero and multiples of the tick and the lot, and the quantity cannot rise"
         }
-        (R::OutOfRange, _, Some(SetReference)) => "the price must be above zero and a multiple of the tick",
-        (R::UnknownHold, _, Some(VoidHold)) => {
+        (R::OutOfRange, Some(SetReference)) => "the price must be above zero and a multiple of the tick",
+        (R::UnknownHold, Some(VoidHold)) => {
             "the account's owner has no open hold with this id on it; a service's hold and money in transit cannot be voided"
         }
-        (R::NotPermitted, _, Some(VoidHold)) => {
+        (R::NotPermitted, Some(VoidHold)) => {
             "only a customer's hold can be voided: ask the service or member that placed this one to end it"
         }
-        (R::UnknownAccount, ..) => "there is no such account",
-        (R::OutOfRange, _, Some(CreateCustomer | OpenAccountFor)) => {
+        (R::UnknownAccount, _) => "there is no such account",
+        (R::OutOfRange, Some(CreateCustomer | OpenAccountFor)) => {
             "a value is out of range, or the account's name is a number, has a blank at an end or has an invisible character"
         }
-        (R::OutOfRange, ..) => "a value is out of range",
-        (R::BookFull, _, Some(Propose)) => {
+        (R::OutOfRange, _) => "a value is out of range",
+        (R::BookFull, Some(Propose)) => {
             "1,000 such instructions of yours wait for a second operator: have some approved or discarded"
         }
-        (R::BookFull, ..) => "a limit of the exchange is reached: raise it",
-        (R::UnknownParticipant, _, Some(SetCustomerTerms)) => {
+        (R::BookFull, _) => "a limit of the exchange is reached: raise it",
+        (R::UnknownParticipant, Some(SetCustomerTerms)) => {
             "the participant is one of the configuration, which has no such terms"
         }
-        (R::InstrumentRefused, ..) => {
+        (R::InstrumentRefused, _) => {
             "another instrument was listed meanwhile, or the limit instruments is reached"
         }
-        (R::InsufficientFunds, ..) => "the available balance is too low",
-        (R::InsufficientShares, ..) => "too few shares are available",
-        (R::IdReused, ..) => "another deposit or withdrawal has this id",
-        (R::UnsupportedOrder, ..) => "a contract does not support this",
-        (R::UnknownTrade, ..) => "the trade is busted already, or too old",
-        (R::PhaseNotReachable, ..) => "no instrument can go from its phase into this one",
-        (R::AccountInUse, ..) => "the account has money, shares, positions, orders or holds",
-        (R::TooLate, ..) => "the instruction was approved or discarded meanwhile",
+        (R::InsufficientFunds, _) => "the available balance is too low",
+        (R::InsufficientShares, _) => "too few shares are available",
+        (R::IdReused, _) => "another deposit or withdrawal has this id",
+        (R::UnsupportedOrder, _) => "a contract does not support this",
+        (R::UnknownTrade, _) => "the trade is busted already, or too old",
+        (R::PhaseNotReachable, _) => "no instrument can go from its phase into this one",
+        (R::AccountInUse, _) => "the account has money, shares, positions, orders or holds",
+        (R::TooLate, _) => "the instruction was approved or discarded meanwhile",
         _ => return None,
     })
 }

@@ -16,15 +16,16 @@ use base64::prelude::BASE64_STANDARD;
 use cluster::instruction::MAX_VALIDITY;
 use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, SignedInstruction, control};
 use exchange_control::actions::{describe_command, describe_debts, describe_event};
+use exchange_messages::batch::MovementId;
+use exchange_messages::event::RejectReason;
+use exchange_messages::{CommandKind, EventData, ExchangeEvent};
+use exchange_schema::ExchangeAdminCommand;
 use exchange_schema::ExchangeSchema;
 use serde::Serialize;
 use std::time::Duration;
 use utoipa::ToSchema;
-use wire::batch::MovementId;
-use wire::customers::Receipt;
-use wire::event::RejectReason;
-use wire::terms::OperatorAction;
-use wire::{Event, EventData, ExtraCommandKind, ExtraEvent, Nanos};
+use wire::operators::{OperatorAction, Receipt};
+use wire::{Event, Nanos};
 
 /// How long an instruction is valid. This must not exceed `TIMEOUT`, or the instruction could still be
 /// accepted after the client was told that its outcome is unknown.
@@ -118,15 +119,15 @@ impl Results {
             summarize(events.iter().filter_map(|event| describe_event(event, state)).map(|(text, _)| text));
         let mut outcome = Outcome { summary, seq: Some(marked.header().cause_seq.0), ..Outcome::default() };
         for event in events {
-            match (event.data(), event.extra()) {
-                (Ok(EventData::ParticipantDefined(body)), _) => {
+            match event.data() {
+                Ok(EventData::ParticipantDefined(body)) => {
                     outcome.participant = Some(body.participant.0);
                 }
-                (Ok(EventData::InstrumentDefined(body)), _) if { body.terms.instrument }.is_contract() => {
+                Ok(EventData::InstrumentDefined(body)) if { body.terms.instrument }.is_contract() => {
                     outcome.warning =
                         (state.ledger.contracts.all().len() == 1).then_some(FIRST_CONTRACT_WARNING);
                 }
-                (_, Some(ExtraEvent::KeyChanged(body, _))) => {
+                Ok(EventData::KeyChanged(body, _)) => {
                     outcome.key = Some({ body.session }.to_string());
                 }
                 _ => {}
@@ -166,7 +167,9 @@ impl Admin {
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
         }
         let id = rand::random();
-        let request = OperatorRequest::Command(command.with_value(&Receipt { id, act: attribution }));
+        let request = OperatorRequest::Command(
+            command.with_value(&exchange_schema::ExchangeSchema, &Receipt { id, act: attribution }),
+        );
         let needs_two = !operator.suffices_for(self, &request)?;
         let (cluster, now) = (self.cluster_to_sign_for().await?, self.app.clock.now());
         let until = now.saturating_add(if needs_two { MAX_VALIDITY.since(CLOCK_MARGIN) } else { VALID_FOR });
@@ -198,7 +201,7 @@ impl Admin {
     }
 
     fn outcome(&self, status: Stage, instruction: &Instruction) -> Outcome {
-        let lists_contract = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind == ExtraCommandKind::ListContract as u8);
+        let lists_contract = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind == CommandKind::ListContract as u8);
         let warning = (lists_contract && self.app.state().ledger.contracts.all().is_empty())
             .then_some(FIRST_CONTRACT_WARNING);
         Outcome { status, summary: self.describe(instruction), warning, ..Outcome::default() }
@@ -226,7 +229,7 @@ impl Admin {
         signed: SignedInstruction,
     ) -> Result<Outcome, Problem> {
         let id = instruction.id;
-        match signed.proposal() {
+        match signed.proposal(&exchange_schema::ExchangeSchema) {
             _ if !self.waiting(id..=id).is_empty() => {}
             Some(proposal) => {
                 let unsigned = SignedInstruction::new(&proposal)
@@ -247,12 +250,12 @@ impl Admin {
         let OperatorRequest::Command(order) = &instruction.request else {
             return format!("{:?}", instruction.request);
         };
-        let Ok(command) = order.any_command() else {
+        let Ok(command) = order.command() else {
             return "a command that this release does not know".to_owned();
         };
-        let attached = order.parts().1;
+        let attached = order.attachments();
         describe_command(&command, attached, &*self.app.state())
-            .unwrap_or_else(|| exchange_schema::format_any_command(&command))
+            .unwrap_or_else(|| exchange_schema::format_command(&command))
     }
 
     /// Sends a signed instruction and waits for its result. If the supervisors require a second operator's
@@ -284,7 +287,7 @@ impl Admin {
     ) -> Result<Option<Outcome>, Problem> {
         let command =
             if let OperatorRequest::Command(command) = &instruction.request { Some(command) } else { None };
-        let attached = command.map(|command| command.parts().1).unwrap_or_default();
+        let attached = command.map(|command| command.attachments()).unwrap_or_default();
         let decided = async {
             let busy = Problem::new(
                 StatusCode::TOO_MANY_REQUESTS,
@@ -332,7 +335,7 @@ pub(super) fn instruction_rejected(why: &InstructionRefusal) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::event::RulesActivated;
+    use exchange_messages::event::RulesActivated;
 
     #[test]
     fn a_request_is_answered_although_events_follow_its_receipt() {

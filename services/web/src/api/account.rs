@@ -17,12 +17,13 @@ use crate::wallet::Statement;
 use axum::extract::{RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
+use exchange_messages::{AccountId, Money, OrderId, ParticipantId};
 use serde::Serialize;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{AccountId, Money, Nanos, OrderId, ParticipantId};
+use wire::Nanos;
 
 /// Executions.
 #[derive(Serialize, ToSchema)]

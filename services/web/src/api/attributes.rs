@@ -1,17 +1,18 @@
-//! Reads and documents the [optional attributes](wire::attributes) of orders, and explains their rejections.
+//! Reads and documents the [optional attributes](exchange_messages::attributes) of orders, and explains their rejections.
 
 use super::fields::Fields;
 use super::problem::{Code, Problem};
 use crate::json::Decimals;
 use crate::order_attributes::AttributedTerms;
 use crate::state::ExchangeState;
+use exchange_messages::attributes::{Attribute, Cause, OrderAttributes, Purpose, REDUCE_ONLY, ValueType};
+use exchange_messages::event::RejectReason;
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::{Side, Terms, TimeInForce};
+use exchange_messages::{Price, Qty, attributes};
 use serde_json::json;
 use utoipa::openapi::{OpenApi, RefOr, Schema};
-use wire::attributes::{self, Attribute, Cause, OrderAttributes, Purpose, REDUCE_ONLY, ValueType};
-use wire::event::RejectReason;
-use wire::stops::{StopLoss, Trail};
-use wire::terms::{Side, Terms, TimeInForce};
-use wire::{Price, Qty, Rules};
+use wire::Rules;
 
 const STOP_LOSS_PRICE: &str = attributes::STOP_LOSS_PRICE.name;
 const STOP_LOSS_LIMIT: &str = attributes::STOP_LOSS_LIMIT.name;
@@ -210,7 +211,8 @@ pub(super) fn preview(
     let terms = order.terms;
     let Some(instrument) = state.orders.instrument(terms.instrument) else { return Ok((terms, None)) };
     let (market, last) = (state.ledger.markets.of(&instrument.terms), instrument.last);
-    let scale = u64::try_from(state.ledger.value(&instrument.terms, Price(1), wire::Qty(1))).unwrap_or(1);
+    let scale = u64::try_from(state.ledger.value(&instrument.terms, Price(1), exchange_messages::Qty(1)))
+        .unwrap_or(1);
     let checks = exchange::InstrumentChecks::new(&instrument.terms, &market, instrument.reference, scale);
     let checked = match (order.attributes.stop_loss(), order.attributes.trail()) {
         (None, None) => Ok((terms, None)),

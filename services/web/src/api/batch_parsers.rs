@@ -1,10 +1,10 @@
 //! Parses large batches on other threads. A megabyte of JSON can take a fifth of a second, during which the
 //! thread for writes would serve nobody's orders.
 
+use exchange_messages::ParticipantId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::Semaphore;
-use wire::ParticipantId;
 
 /// Limits how many batches are parsed at once, and shares that capacity between the participants.
 #[derive(Debug)]

@@ -7,13 +7,14 @@ use crate::contracts::ListedContract;
 use crate::json::amount;
 use crate::order_attributes::AttributedTerms;
 use crate::state::ExchangeState;
+use exchange_messages::attributes::{REDUCE_ONLY, STOP_LOSS_PRICE};
+use exchange_messages::contracts::rejection_text;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{OrderType, Side, TimeInForce};
+use exchange_messages::{AccountId, ParticipantId, Price, Qty};
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::attributes::{REDUCE_ONLY, STOP_LOSS_PRICE};
-use wire::contracts::rejection_text;
-use wire::event::RejectReason;
-use wire::terms::{OrderType, Side, TimeInForce};
-use wire::{AccountId, AttachmentBuffer, ParticipantId, Price, Qty};
+use wire::AttachmentBuffer;
 
 /// What an order in a contract would cost and could pay. It counts the estimated fills at their prices, and the
 /// quantity that would stay open at its limit.

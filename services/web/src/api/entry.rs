@@ -8,12 +8,13 @@ use crate::idempotency::IdempotencyKey;
 use crate::json::{Decimals, OrderType, SelfTradePrevention, Side, TimeInForce};
 use crate::order_attributes::AttributedTerms;
 use crate::state::ExchangeState;
+use exchange_messages::attributes::OrderAttributes;
+use exchange_messages::terms::{PostOnly, SelfTrade, Terms};
+use exchange_messages::{AccountId, AccountName, Money, ParticipantId, Price, Qty, terms};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::attributes::OrderAttributes;
-use wire::terms::{self, PostOnly, SelfTrade, Terms};
-use wire::{AccountId, AccountName, Money, Nanos, ParticipantId, Price, Qty};
+use wire::Nanos;
 
 /// A new order.
 #[derive(Serialize, ToSchema)]

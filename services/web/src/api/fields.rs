@@ -4,6 +4,7 @@ use super::json_tree::{self, Node, Object, shorten};
 use super::problem::{Code, Problem};
 use axum::http::StatusCode;
 use decimals::decimal::{self, DecimalError};
+use exchange_messages::{Money, Price, Qty};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde_json::{Number, Value};
@@ -13,7 +14,7 @@ use std::ops::{Range, RangeInclusive};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
-use wire::{Money, Nanos, Price, Qty};
+use wire::Nanos;
 
 /// Plausible times in Unix milliseconds: the years 1973 to 5138. This catches wrong units, since a current
 /// time in seconds is below the range, and one in microseconds is above it.

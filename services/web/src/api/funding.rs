@@ -13,14 +13,15 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use exchange_config::PaymentService;
+use exchange_messages::ParticipantId;
+use exchange_messages::terms::{Trading, Verification};
 use http_common::client::HttpClient;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::terms::{Trading, Verification};
-use wire::{Nanos, ParticipantId};
+use wire::Nanos;
 
 /// The maximum length of a customer's payment id. With its prefix, it fits the payment service's limit of 64
 /// characters.

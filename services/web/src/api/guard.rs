@@ -17,11 +17,12 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use exchange_messages::ParticipantId;
+use exchange_messages::keys::{KeyId, Scopes, TokenHash};
 use http_common::server::Peer;
 pub(crate) use http_common::server::bearer_token as token;
 use std::sync::Arc;
-use wire::keys::{Scopes, TokenHash};
-use wire::{Nanos, ParticipantId, Rules, SessionId};
+use wire::{Nanos, Rules, SessionId};
 
 /// Security headers of every response.
 pub(crate) const SECURITY_HEADERS: [(HeaderName, &str); 3] = [

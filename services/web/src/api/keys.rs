@@ -14,13 +14,14 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use exchange_messages::ParticipantId;
+use exchange_messages::batch::{AddKey, RefusalDetail, RemoveKey};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::{KeyId, Scopes, TokenHash};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::batch::{AddKey, RefusalDetail, RemoveKey};
-use wire::event::RejectReason;
-use wire::keys::{Scopes, TokenHash};
-use wire::{Nanos, ParticipantId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// An API key.
 #[derive(Serialize, ToSchema)]

@@ -21,7 +21,7 @@ use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, LogKey, 
 use crate::state::ExchangeState;
 use crate::wallet::IDS_PER_POSITION;
 use axum::http::{HeaderMap, StatusCode};
-use wire::ParticipantId;
+use exchange_messages::ParticipantId;
 
 /// A list that a client can read forwards.
 #[derive(Clone, Copy, Debug)]
@@ -128,9 +128,10 @@ async fn check_reached(
 mod tests {
     use super::*;
     use crate::state::NO_EXECUTION;
+    use exchange_messages::TradeId;
     use std::cell::RefCell;
     use std::future::ready;
-    use wire::{Outbound, SessionId, TradeId};
+    use wire::{Outbound, SessionId};
 
     #[tokio::test]
     async fn a_cursor_beyond_its_list_is_lost_unless_the_node_was_lagging() {

@@ -16,6 +16,7 @@ use crate::ticker::Ticker;
 use axum::extract::{RawQuery, State};
 use axum::http::header::{CACHE_CONTROL, HeaderValue};
 use axum::response::Response;
+use exchange_messages::InstrumentId;
 use market::Candle;
 use serde::Serialize;
 use std::io;
@@ -23,7 +24,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
-use wire::{InstrumentId, Nanos};
+use wire::Nanos;
 
 /// A request for the order book waits while only some of a command's events have been applied to it. After
 /// this many polls, the book is returned anyway.

@@ -62,13 +62,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use bookmark::Bookmark;
+use exchange_messages::InstrumentId;
 use fields::Fields;
 use http_common::server::Peer;
 use serde::Serialize;
 use std::io;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::InstrumentId;
 
 /// The longest message of a WebSocket client, and the size of its read buffer, in bytes.
 pub(crate) const MAX_MESSAGE_LEN: usize = 2 << 10;

@@ -6,13 +6,14 @@ use super::reads::charge_search;
 use crate::app::App;
 use crate::history::{FinishedOrder, LogKey, Owner};
 use crate::json::{Order, OrderCopy};
+use exchange_messages::InstrumentId;
+use exchange_messages::event::OrderView;
 use orders::TrackedOrder;
 use serde::Serialize;
 use std::io;
 use std::ops::Range;
 use utoipa::ToSchema;
-use wire::event::OrderView;
-use wire::{InstrumentId, Nanos};
+use wire::Nanos;
 
 /// Distinguishes the two kinds of pagination cursor. A cursor into the open orders is an order id, which is
 /// always below this value. A cursor into the finished orders is this value plus a record index.

@@ -333,7 +333,7 @@ pub(crate) fn list_of(
     Ok(match format {
         Format::Json => super::json(&Orders { orders, next }),
         Format::Csv => {
-            let attributes = wire::attributes::ALL.iter().map(|attribute| attribute.name);
+            let attributes = exchange_messages::attributes::ALL.iter().map(|attribute| attribute.name);
             csv::response("orders", &COLUMNS.into_iter().chain(attributes).collect::<Vec<_>>(), &orders, next)
         }
     })

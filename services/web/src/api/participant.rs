@@ -17,11 +17,11 @@ use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
+use exchange_messages::OrderId;
+use exchange_messages::terms::Trading;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::OrderId;
-use wire::terms::Trading;
 
 /// A participant's own kill switch.
 #[derive(Serialize, ToSchema)]

@@ -10,10 +10,10 @@ use crate::contracts::{ContractPosition, PositionKey, PositionRecord};
 use crate::history::MAX_SEARCHED;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
+use exchange_messages::{AccountId, InstrumentId};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{AccountId, InstrumentId};
 
 /// A page of positions in contracts.
 #[derive(Serialize, ToSchema)]

@@ -9,13 +9,14 @@ use super::refusals;
 use crate::json::{Decimals, amount};
 use crate::state::ExchangeState;
 use exchange::InstrumentChecks;
+use exchange_messages::event::RejectReason;
+use exchange_messages::market::MarketTerms;
+use exchange_messages::terms::{Checks, MAX_PRICE, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, Money, ParticipantId, Price, Qty};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::event::RejectReason;
-use wire::market::MarketTerms;
-use wire::terms::{Checks, MAX_PRICE, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
-use wire::{AccountId, Money, Nanos, ParticipantId, Price, Qty};
+use wire::Nanos;
 
 /// The deviation from the last price, in percent, at which a preview includes a warning.
 const FAR_PERCENT: i128 = 10;
@@ -247,7 +248,7 @@ fn check_terms(
 fn triggers_at_once(instrument: &Instrument, terms: &Terms) -> bool {
     let (last, stop) = (instrument.last, terms.stop_price);
     matches!(terms.order_type, OrderType::Stop | OrderType::StopLimit)
-        && instrument.phase() == wire::terms::Phase::Continuous
+        && instrument.phase() == exchange_messages::terms::Phase::Continuous
         && last != Price(0)
         && if terms.side == Side::Buy { last >= stop } else { last <= stop }
 }
@@ -278,8 +279,8 @@ fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::terms::InstrumentTerms;
-    use wire::{InstrumentId, Symbol};
+    use exchange_messages::terms::InstrumentTerms;
+    use exchange_messages::{InstrumentId, Symbol};
 
     #[test]
     fn a_preview_rejects_the_terms_that_the_engine_rejects() {

@@ -2,12 +2,12 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use exchange_messages::strings::MAX_ID_LEN;
 use follower::Progress;
 use http_common::problem::ProblemDetails;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::Nanos;
-use wire::strings::MAX_ID_LEN;
 
 /// The limits of the Retry-After time while a node is catching up.
 const RETRY_AFTER_RANGE: [Nanos; 2] = [Nanos::SECOND, Nanos(60 * Nanos::SECOND.0)];
@@ -271,7 +271,7 @@ impl Problem {
     }
 
     /// Adds the engine's reason, for scripts that tell one rejected command from another.
-    pub(crate) fn with_reason(self, reason: wire::event::RejectReason) -> Self {
+    pub(crate) fn with_reason(self, reason: exchange_messages::event::RejectReason) -> Self {
         let mut name = format!("{reason:?}");
         name[..1].make_ascii_lowercase();
         Self { reason: Some(name.into()), ..self }

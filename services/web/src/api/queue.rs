@@ -6,9 +6,10 @@
 
 use super::problem::{Code, Problem};
 use axum::http::StatusCode;
+use exchange_messages::ClOrdId;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
-use wire::{ClOrdId, Nanos, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The orders that a request is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

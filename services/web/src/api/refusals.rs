@@ -5,11 +5,11 @@ use crate::idempotency;
 use crate::json::{Decimals, amount, price_limits};
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{MAX_PRICE, Side, Terms};
+use exchange_messages::{InstrumentId, Price};
 use orders::Instrument;
-use wire::InstrumentId;
-use wire::event::RejectReason;
-use wire::terms::{MAX_PRICE, Side, Terms};
-use wire::{Nanos, Price};
+use wire::Nanos;
 
 /// The error for a request that the engine rejected. If `instrument` is given, the message includes its tick,
 /// lot or price limits.

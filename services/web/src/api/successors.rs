@@ -9,8 +9,9 @@ use crate::app::App;
 use crate::history::{FinishedOrder, LogKey, Owner};
 use crate::json::{CancelReason, Order};
 use crate::state::ExchangeState;
-use wire::event::{OrderStatus, OrderView};
-use wire::{ClOrdId, Notional, OrderId, Price, Qty, SessionId};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::{ClOrdId, Notional, OrderId, Price, Qty};
+use wire::SessionId;
 
 /// Whether the order ended in the way that an order with a successor does.
 pub(super) fn may_have_one(order: &Order) -> bool {

@@ -28,12 +28,14 @@ use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::KeyId;
+use exchange_messages::terms::{SelfTrade, Side, Trading};
+use exchange_messages::{ClOrdId, InstrumentId, OrderId};
 use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
-use wire::event::RejectReason;
-use wire::terms::{SelfTrade, Side, Trading};
-use wire::{ClOrdId, InstrumentId, Nanos, OrderId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The most history records scanned when looking up a finished order by id.
 pub(super) const MAX_SEARCHED: u64 = 100_000;
@@ -353,7 +355,7 @@ async fn alter(
         string: key.and_then(|key| key.full_text_if_needed(cl_ord_id)),
         instrument: known.order.terms.instrument,
         side: known.order.terms.side,
-        account: wire::AccountId(0),
+        account: exchange_messages::AccountId(0),
         kind,
     };
     match send_request(app, trader, known.owner, &request).await? {
@@ -450,7 +452,7 @@ async fn mass_cancel(
         cl_ord_id,
         string: None,
         instrument,
-        account: wire::AccountId(0),
+        account: exchange_messages::AccountId(0),
         side: Side::Buy,
         kind,
     };
@@ -650,7 +652,7 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
             Err(refusals::of_order(reason, &app.state(), instrument))
         }
         RequestOutcome::TooOld => {
-            let detail = wire::attachment::TooOld::TEXT;
+            let detail = exchange_messages::attachment::TooOld::TEXT;
             Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail)
                 .with_retry_after(Nanos::SECOND))
         }

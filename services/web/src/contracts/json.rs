@@ -3,9 +3,9 @@
 use super::{ListedContract, PositionRecord};
 use crate::json::{Decimals, amount, average_price, millis};
 use crate::state::ExchangeState;
+use exchange_messages::{Notional, Qty, contracts};
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::{Notional, Qty, contracts};
 
 /// Where a contract is in its life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]

@@ -11,11 +11,13 @@ mod tests;
 pub(crate) use json::{ContractInfo, ContractPosition, ContractState};
 pub(crate) use positions::{PositionKey, PositionRecord, Positions};
 
+use exchange_messages::contracts::Contract;
+use exchange_messages::event::ContractChanged;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{CurrencyId, InstrumentId, Money, Price, contracts};
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::contracts::{self, Contract, ContractChanged};
-use wire::terms::InstrumentTerms;
-use wire::{Attachments, CurrencyId, InstrumentId, Money, Price};
+use wire::Attachments;
 use zerocopy::{IntoBytes, TryFromBytes};
 
 /// A contract that exists or has existed.

@@ -2,10 +2,11 @@
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
+use exchange_messages::contracts::{ContractPosition, PositionChange};
+use exchange_messages::{AccountId, InstrumentId, Money, ParticipantId, Price};
 use orders::Outcome;
 use std::collections::BTreeMap;
-use wire::contracts::{ContractEvent, ContractPosition, PositionChange};
-use wire::{AccountId, Event, InstrumentId, Money, Nanos, Outbound, ParticipantId, Price};
+use wire::{Event, Nanos, Outbound};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Identifies a position among those of its owner.
@@ -48,17 +49,19 @@ impl ExchangeState {
     /// Applies the change of a position that an event reports, and returns the position's owner.
     pub(crate) fn record_position(&mut self, event: &Event<'_>, outcome: &Outcome) -> Option<ParticipantId> {
         let header = event.header();
-        let ((account, instrument), price, settled, change) = match (outcome, event.contract()) {
-            (Outcome::Filled { after, price, .. }, _) if { after.terms.instrument }.is_contract() => {
-                ((after.account, after.terms.instrument), *price, 0, event.attachments().value()?)
-            }
-            (_, Some(ContractEvent::PositionSettled(body))) if header.copied().is_none() => {
-                let (paid, realized, pool) = (body.paid, body.realized, body.pool);
-                let change = PositionChange { paid, realized, pool, position: ContractPosition::default() };
-                ((body.account, body.instrument), body.price, body.size, change)
-            }
-            _ => return None,
-        };
+        let ((account, instrument), price, settled, change) =
+            match (outcome, event.body::<exchange_messages::event::PositionSettled>()) {
+                (Outcome::Filled { after, price, .. }, _) if { after.terms.instrument }.is_contract() => {
+                    ((after.account, after.terms.instrument), *price, 0, event.attachments().value()?)
+                }
+                (_, Some(body)) if header.copied().is_none() => {
+                    let (paid, realized, pool) = (body.paid, body.realized, body.pool);
+                    let change =
+                        PositionChange { paid, realized, pool, position: ContractPosition::default() };
+                    ((body.account, body.instrument), body.price, body.size, change)
+                }
+                _ => return None,
+            };
         let PositionChange { paid, realized, position, .. } = change;
         let (at, event) = (header.timestamp, header.outbound);
         let mut record = PositionRecord { at, event, account, instrument, position, price, settled, paid };

@@ -7,14 +7,16 @@ use crate::api::instrument_list::InstrumentQuery;
 use crate::history::{LogKey, MovementKind};
 use crate::state::ExchangeState;
 use crate::wallet::{FurtherEntry, Posting, PostingKind};
+use exchange_messages::event::{FIRST_SKIPPABLE_KIND, RulesActivated};
+use exchange_messages::{AccountId, InstrumentId, Money};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 use std::sync::RwLock;
 use test_exchange::pair::{Draw, Generator, Pair, WITH_CONTRACTS};
 use test_exchange::support::{GATEWAY, INCARNATION};
-use wire::event::{EventHeader, FIRST_SKIPPABLE_KIND, PublishingEngine, RulesActivated, set_publisher};
-use wire::{AccountId, Event, InstrumentId, Money, SessionId};
+use wire::event::{EventHeader, PublishingEngine, set_publisher};
+use wire::{Event, SessionId};
 
 fn empty() -> ExchangeState {
     let books = orders::Limits {

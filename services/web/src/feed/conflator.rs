@@ -8,6 +8,7 @@ use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Level, Trade, level, levels, names};
 use crate::state::ExchangeState;
 use crate::ticker::Ticker;
+use exchange_messages::{InstrumentId, Qty};
 use market::{Change, Depth};
 use node::Clock;
 use orders::{LevelView, Touched};
@@ -15,7 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
-use wire::{InstrumentId, Nanos, Outbound, Qty};
+use wire::{Nanos, Outbound};
 
 /// The levels of each side in a book channel.
 pub(crate) const DEPTH: usize = 50;
@@ -325,7 +326,7 @@ fn ticker_text(instrument: InstrumentId, seq: u64, now: Nanos, state: &ExchangeS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::Price;
+    use exchange_messages::Price;
 
     fn side(levels: &[(i64, u64)]) -> Vec<LevelView> {
         levels

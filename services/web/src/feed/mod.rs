@@ -29,6 +29,7 @@ pub(crate) use websocket::serve_client;
 use crate::history::Owner;
 use crate::intervals::Interval;
 use channel::{Channel, SnapshotFn};
+use exchange_messages::{InstrumentId, ParticipantId};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
@@ -38,7 +39,6 @@ use tokio::sync::Notify;
 use tokio::sync::watch::{Receiver, Sender};
 use transit::Token;
 use update_budget::UpdateBudget;
-use wire::{InstrumentId, ParticipantId};
 
 /// The topic of a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

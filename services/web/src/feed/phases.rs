@@ -7,11 +7,11 @@ use crate::auction::CallReason;
 use crate::contracts::ContractState;
 use crate::json::Phase;
 use crate::state::ExchangeState;
+use exchange_messages::{InstrumentId, Symbol};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use wire::{InstrumentId, Symbol};
 
 /// The phase of an instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

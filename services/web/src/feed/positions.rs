@@ -5,9 +5,10 @@ use crate::api::wallet::position::history_of;
 use crate::app::App;
 use crate::contracts::{ContractPosition, PositionKey, PositionRecord};
 use crate::history::LogKey;
+use exchange_messages::ParticipantId;
 use serde_json::{Value, json};
 use std::io;
-use wire::{Outbound, ParticipantId};
+use wire::Outbound;
 
 /// The most positions in one message, so that it fits a connection's write buffer.
 const MAX_POSITIONS: usize = 1_000;

@@ -6,9 +6,10 @@ use crate::api::wallet::answers::entry_views;
 use crate::api::wallet::position::history_of;
 use crate::app::App;
 use crate::wallet::Statement;
+use exchange_messages::ParticipantId;
 use serde_json::json;
 use std::io;
-use wire::{Outbound, ParticipantId};
+use wire::Outbound;
 
 /// The most postings or changes in one message. It can be exceeded, because those at the same log position
 /// are never split.

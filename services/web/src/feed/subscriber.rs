@@ -17,13 +17,13 @@ use crate::intervals::Interval;
 use crate::json::OrderCopy;
 use crate::rate_limit::Client;
 use axum::extract::ws::{Message, Utf8Bytes};
+use exchange_messages::keys::Scopes;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 use transit::Token;
-use wire::keys::Scopes;
 
 /// The most subscriptions of a connection.
 const MAX_SUBSCRIPTIONS: usize = 64;
@@ -484,9 +484,10 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
 mod tests {
     use super::*;
     use crate::state::ExchangeState;
+    use exchange_messages::event::EpochStarted;
     use serde_json::{Value, json};
     use wire::command::AdoptedHistory;
-    use wire::event::{EpochStarted, EventMetadata, PublishingEngine, set_publisher, write};
+    use wire::event::{EventMetadata, PublishingEngine, set_publisher, write};
     use wire::{
         Chain, Epoch, Event, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, Seq, SessionId,
     };

@@ -12,6 +12,7 @@ use crate::api::{BatchResult, Code, MAX_MESSAGE_LEN, Problem, RequestQueue, Trad
 use crate::app::App;
 use crate::rate_limit;
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
+use exchange_messages::keys::Scopes;
 use futures_util::stream::SplitStream;
 use futures_util::{FutureExt, StreamExt};
 use serde::Serialize;
@@ -23,7 +24,6 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use wire::keys::Scopes;
 
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// The time limit for the closing handshake.

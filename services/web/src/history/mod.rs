@@ -24,12 +24,13 @@ pub(crate) use records::{
 };
 pub(crate) use view::{LogView, MAX_SEARCHED, MissingHistory, Page, RECORDS_PER_READ, RemovedHistory};
 
+use exchange_messages::{InstrumentId, ParticipantId};
 use market::archived;
 use market::{ClosedCandle, DerivedFile, Resolution};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use wire::{InstrumentId, Nanos, Outbound, ParticipantId, SessionId};
+use wire::{Nanos, Outbound, SessionId};
 
 /// A log is flushed to its file once it has buffered this many bytes.
 const BATCH_LEN: usize = 4 << 10;
@@ -320,8 +321,9 @@ pub(crate) fn remove_before(directory: &Path, retention: Retention, time: Nanos)
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
+    use exchange_messages::{Price, Qty, TradeId};
     use std::ops::ControlFlow;
-    use wire::{Nanos, Price, Qty, TradeId};
+    use wire::Nanos;
 
     const KEY: LogKey = LogKey::Trades(InstrumentId(7));
 

@@ -5,14 +5,13 @@ use super::LogKey;
 use crate::contracts::PositionRecord;
 use crate::order_ids::EnteredId;
 use crate::wallet::{FurtherEntry, Posting, ShortPosting};
+use exchange_messages::event::{Liquidity, OrderView};
+use exchange_messages::terms::{OrderType, Side};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, InstrumentId, Money, OrderId, Price, Qty, TradeId};
 use market::Candle;
 use market::archived::TimedRecords;
 use std::mem::offset_of;
-use wire::event::{Liquidity, OrderView};
-use wire::terms::{OrderType, Side};
-use wire::{
-    AccountId, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, OrderId, Outbound, Price, Qty, Seq, TradeId,
-};
+use wire::{Nanos, Outbound, Seq};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A record of fixed length. The records of a log are in the order of the events.
@@ -229,7 +228,7 @@ pub(crate) fn with_cancel_reason(view: OrderView, outcome: &orders::Outcome) -> 
 }
 
 /// Why the order in a record was cancelled, if the record says so.
-pub(crate) fn cancel_reason_of(view: &OrderView) -> Option<wire::event::CancelReason> {
+pub(crate) fn cancel_reason_of(view: &OrderView) -> Option<exchange_messages::event::CancelReason> {
     TryFromBytes::try_read_from_bytes(&view.reserved[..1]).ok()
 }
 

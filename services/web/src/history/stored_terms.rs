@@ -5,11 +5,11 @@
 //! cannot use. Every later flag has a bit of its own. Nothing outside this module knows that layout.
 
 use crate::order_attributes::AttributedTerms;
+use exchange_messages::attributes::{Attribute, OrderAttributes, ValueType};
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::Terms;
+use exchange_messages::{Price, Qty, attributes};
 use persist::{Malformed, Persist, Reader};
-use wire::attributes::{self, Attribute, OrderAttributes, ValueType};
-use wire::stops::{StopLoss, Trail};
-use wire::terms::Terms;
-use wire::{Price, Qty};
 
 /// The values of the first reserved byte. The second is 1 if a stop-loss has triggered, and the third has the flags.
 const STOP_LOSS: u8 = 1;
@@ -102,8 +102,8 @@ impl Persist for AttributedTerms {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::InstrumentId;
-    use wire::terms::Side;
+    use exchange_messages::InstrumentId;
+    use exchange_messages::terms::Side;
 
     /// This fails if the table gains an attribute for which the records have no room.
     #[test]

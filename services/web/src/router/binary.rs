@@ -14,14 +14,14 @@ use client::{
     ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations,
     OrderTerms, Outcome, RejectCode, ReplaceOrder, Report, Request,
 };
+use exchange_messages::batch::{HistoryId, Operation};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::ActsFor;
+use exchange_messages::terms::MassScope;
+use exchange_messages::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Qty};
 use std::sync::Arc;
 use std::time::Duration;
-use wire::attachment::TooOld;
-use wire::batch::{HistoryId, Operation};
-use wire::event::RejectReason;
-use wire::keys::ActsFor;
-use wire::terms::MassScope;
-use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Qty, Seq, SessionId};
+use wire::{Seq, SessionId};
 
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,7 +61,7 @@ impl OrderReports {
     fn handle(&mut self, report: Report) {
         let (owner, id, event, outcome) = match report {
             Report::Execution(report) => return self.handle_execution(&report),
-            Report::Rejected(report) if *report.text == *TooOld::TEXT.as_bytes() => {
+            Report::Rejected(report) if report.is_too_old() => {
                 (report.on_behalf_of, report.request_id, report.event, RequestOutcome::TooOld)
             }
             Report::Rejected(report) => (

@@ -22,6 +22,7 @@ pub(crate) use session::{SessionConfig, TlsTrust};
 use crate::keys::Grants;
 use crate::pending::{PendingRequests, RequestOutcome};
 use client::Client;
+use exchange_messages::keys::KeyId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,12 +1,14 @@
 //! An owned ledger operation, with builder methods for its attachments: optional typed fields, such as
 //! metadata, that follow the fixed-size body.
 
-use smallvec::SmallVec;
-use wire::attachment::Attachment;
-use wire::batch::{
+use exchange_messages::batch::{
     Action, ActionBody, ActionKind, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Operation, Transfer, operation_len,
 };
-use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::{AttachmentKind, ClOrdId, CurrencyCode, CurrencyId};
+use smallvec::SmallVec;
+use wire::AttachmentBuffer;
+use wire::attachment::Attachment;
 
 /// A currency's id, code and decimals, as needed to parse and encode amounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +31,7 @@ impl OwnedOperation {
     /// An operation that is not linked and has no attachments.
     pub(crate) fn new<B: ActionBody>(body: &B) -> Self {
         let body = SmallVec::from_slice(body.as_bytes());
-        Self { kind: B::KIND, body, attachments: AttachmentBuffer::default(), is_linked: false }
+        Self { kind: B::ACTION, body, attachments: AttachmentBuffer::default(), is_linked: false }
     }
 
     /// A copy of an operation.

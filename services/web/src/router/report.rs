@@ -1,9 +1,10 @@
 //! The outcome of a ledger operation.
 
+use exchange_messages::batch::{HistoryId, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountId, CurrencyCode, Money};
 use smallvec::SmallVec;
-use wire::batch::{HistoryId, RefusalDetail};
-use wire::event::RejectReason;
-use wire::{AccountId, CurrencyCode, Money, Outbound, Seq};
+use wire::{Outbound, Seq};
 
 /// The outcome of a request to the ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,8 +2,9 @@
 
 use crate::order_attributes::AttributedTerms;
 use crate::order_ids::LongId;
-use wire::terms::{Side, Trading};
-use wire::{AccountId, ClOrdId, InstrumentId, Money, Nanos, OrderId};
+use exchange_messages::terms::{Side, Trading};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, OrderId};
+use wire::Nanos;
 
 /// A request with its ClOrdID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,15 +5,16 @@
 
 use super::Posting;
 use super::scan::{Change, Changes};
+use exchange_messages::batch::{Action, NO_HIGHEST, NO_LOWEST, SetBounds};
+use exchange_messages::event::{AccountMoved, AccountOpened, AccountStatusChanged};
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AccountName, AttachmentKind, CurrencyId, Money, ParticipantId};
 use hashbrown::HashTable;
 use persist::{Malformed, Persist, Reader};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
-use wire::batch::{Action, NO_HIGHEST, NO_LOWEST, SetBounds};
-use wire::event::{AccountMoved, AccountOpened, AccountStatusChanged};
-use wire::terms::{AccountStatus, Overdraft};
-use wire::{AccountId, AccountName, AttachmentKind, Attachments, CurrencyId, Money, ParticipantId};
+use wire::Attachments;
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The number of accounts per chunk. Chunks are never reallocated, so growth causes no pause.
@@ -487,7 +488,7 @@ fn account_at(chunks: &[Vec<Account>], index: u32) -> Option<&Account> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::ClOrdId;
+    use exchange_messages::ClOrdId;
 
     fn opened(account: u32, name: &str, owner: u32) -> AccountOpened {
         let name = AccountName::encode(name.as_bytes()).expect("short");

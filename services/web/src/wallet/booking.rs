@@ -8,15 +8,18 @@ use super::details::{self, DetailsRange};
 use super::{IdKind, Posting, PostingKind, Wallet, postings};
 use crate::history::{History, LogKey};
 use crate::ledger::Ledger;
-use persist::Bytes;
-use wire::batch::{Action, Custodian, Label, LedgerRights, MovementId, Rebook, Reverses, Step};
-use wire::event::compact::CompactTransfers;
-use wire::event::{
-    Event, EventData, EventHeader, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred,
-    RejectReason, TransferRejected,
+use exchange_messages::batch::{Action, Custodian, Label, LedgerRights, MovementId, Rebook, Reverses, Step};
+use exchange_messages::event::compact::CompactTransfers;
+use exchange_messages::event::{
+    EventData, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred, RejectReason,
+    TransferRejected,
 };
-use wire::terms::{HoldAction, Transfer, TransferMode};
-use wire::{AccountId, Attachments, ClOrdId, CurrencyId, ExtraEvent, Money, Nanos, ParticipantId};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{HoldAction, Transfer, TransferMode};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, Money, ParticipantId};
+use persist::Bytes;
+use wire::event::{Event, EventHeader};
+use wire::{Attachments, Nanos};
 
 /// State carried over from a request's first event to its later ones.
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,7 +59,7 @@ impl<'a> Booking<'a> {
         data: &EventData<'_>,
     ) {
         let (header, attachments) = (event.header(), event.attachments());
-        if let Some(ExtraEvent::LedgerRightsChanged(body, rights)) = ExtraEvent::of(data, attachments) {
+        if let EventData::LedgerRightsChanged(body, rights) = data {
             if rights.has(LedgerRights::CUSTODY) {
                 wallet.custodians.insert(body.participant);
             } else {

@@ -7,10 +7,11 @@ use super::value_dates::{Changes, DatedPosting, Run};
 use super::{AccountPast, Posting, Wallet};
 use crate::history::{History, LogKey, LogView, Page, RemovedHistory};
 use exchange_control::period_report::Basis;
+use exchange_messages::{AccountId, Money, ParticipantId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
-use wire::{AccountId, Money, Nanos, Outbound, ParticipantId};
+use wire::{Nanos, Outbound};
 
 /// A posting's place in the order by value date: the time at which it counts, and its record number.
 type Key = (Nanos, u64);

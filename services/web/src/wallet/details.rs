@@ -3,8 +3,10 @@
 
 use super::Posting;
 use crate::history::{History, LogKey, LogView};
+use exchange_messages::AttachmentKind;
+use exchange_messages::strings::AttachedStrings;
 use std::io;
-use wire::{AttachmentBuffer, AttachmentKind, Attachments};
+use wire::{AttachmentBuffer, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The kinds of optional request data ("attachments") that are saved in the details log. Others are dropped.
@@ -60,7 +62,7 @@ pub(crate) struct Details(Vec<u8>);
 impl Details {
     /// Replaces a hashed id or account name with its full string, if the request attached it.
     pub(crate) fn expand(&self, shown: &mut String) {
-        let key = wire::ClOrdId::new(shown.as_bytes()).ok();
+        let key = exchange_messages::ClOrdId::new(shown.as_bytes()).ok();
         if let Some(string) = key.and_then(|key| self.attachments().attached_string(key)) {
             string.clone_into(shown);
         }

@@ -2,9 +2,10 @@
 //! node knows them even if it lacks the history files with their postings.
 
 use super::{Posting, PostingKind};
+use exchange_messages::{AccountId, ClOrdId, ParticipantId};
 use persist::{Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{AccountId, ClOrdId, Outbound, ParticipantId};
+use wire::Outbound;
 
 /// The posting of each open hold.
 #[derive(Clone, Debug, Default)]

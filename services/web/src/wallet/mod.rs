@@ -62,6 +62,7 @@ pub(crate) use upgrade::ShortPosting;
 use crate::history::{History, LogKey};
 use crate::ledger::Ledger;
 use booking::{Booking, LastRequest};
+use exchange_messages::{AccountId, AccountName, ClOrdId, ExchangeEvent, Money, ParticipantId};
 use holds::OpenHolds;
 use persist::Bytes;
 use positions::Positions;
@@ -70,8 +71,8 @@ use smol_str::{SmolStr, ToSmolStr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use value_dates::ValueDates;
+use wire::Outbound;
 use wire::event::Event;
-use wire::{AccountId, AccountName, ClOrdId, Money, Outbound, ParticipantId};
 
 /// The ledger's state as of the last applied event.
 #[derive(Clone, Debug)]

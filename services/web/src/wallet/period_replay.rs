@@ -8,11 +8,13 @@ use crate::ledger::Ledger;
 use anyhow::{bail, ensure};
 use exchange_control::period_report::{Entry, Holder, PeriodSums, Question, Report, Subject};
 use exchange_control::trial_balance::Asset;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::{AccountId, EventData, ExchangeEvent, InstrumentId};
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use node::{Clock, Configuration};
 use orders::{Inconsistent, OrderManager, ValueDateTracker};
 use std::collections::BTreeMap;
-use wire::{AccountId, Event, EventData, InstrumentId, Nanos, Outbound, Seq};
+use wire::{Event, Nanos, Outbound, Seq};
 
 /// How long the loggers may send nothing before the report is given up.
 const PATIENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
@@ -200,8 +202,6 @@ impl View for Replay {
             }
             let value_date = self.value_dates.apply(event, &data, self.ledger.participant_of(header.session));
             self.add_movements(event, value_date);
-        } else if event.contract().is_some() {
-            self.add_movements(event, None);
         }
         self.orders.apply(event).map(drop)
     }

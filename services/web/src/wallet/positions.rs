@@ -1,8 +1,9 @@
 //! Assigns log positions to postings. All postings of an atomic unit, such as a group or a multi-leg
 //! transfer, share the number of the unit's first event, so that no read by position sees only a part of it.
 
-use wire::batch::Step;
-use wire::{Event, EventData, Nanos, Outbound};
+use exchange_messages::EventData;
+use exchange_messages::batch::Step;
+use wire::{Event, Nanos, Outbound};
 
 /// Assigns non-decreasing positions to ledger events.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,13 +7,12 @@
 use super::accounts::{Funds, PostingChain};
 use super::details::DetailsRange;
 use crate::history::{LogView, MAX_SEARCHED, Page, RECORDS_PER_READ, Record, RemovedHistory};
+use exchange_messages::batch::RefusalDetail;
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, InstrumentId, Money, ParticipantId};
 use std::collections::BinaryHeap;
 use std::io;
 use std::ops::{ControlFlow, Range};
-use wire::batch::RefusalDetail;
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, Outbound, ParticipantId,
-};
+use wire::{Nanos, Outbound};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Why a balance has changed.
@@ -81,7 +80,7 @@ pub(crate) struct Posting {
     /// leg at fault.
     pub(crate) leg: u8,
     pub(crate) legs: u8,
-    /// The [`wire::event::RejectReason`] given by this cluster or the destination cluster, or 0 if the
+    /// The [`exchange_messages::event::RejectReason`] given by this cluster or the destination cluster, or 0 if the
     /// request was not rejected.
     pub(crate) reason: u8,
     /// Id of the request; empty if there was none.

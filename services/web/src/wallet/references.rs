@@ -6,9 +6,10 @@ use super::postings::{PostingPage, first_searched};
 use super::transfers::IndexSearch;
 use super::{IdKind, Posting, Wallet};
 use crate::history::{LogView, MAX_SEARCHED};
+use exchange_messages::ParticipantId;
 use std::io;
 use std::ops::Range;
-use wire::{Nanos, Outbound, ParticipantId};
+use wire::{Nanos, Outbound};
 
 /// Entries of the index that are read for one page.
 const MAX_POSITIONS: usize = 2_048;

@@ -3,9 +3,10 @@
 use super::postings::{PostingPage, postings_after};
 use super::{Posting, PostingKind};
 use crate::history::{Kept, KeptRecords, LogView, RECORDS_PER_READ, RemovedHistory};
+use exchange_messages::{AccountId, ParticipantId};
 use std::collections::BTreeMap;
 use std::io;
-use wire::{AccountId, Nanos, Outbound, ParticipantId};
+use wire::{Nanos, Outbound};
 
 /// A reason to keep an expired posting: it is the newest expired one of its balance. It is kept so that the
 /// past balances of an idle account can still be queried.

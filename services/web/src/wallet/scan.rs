@@ -6,9 +6,9 @@
 
 use super::Accounts;
 use crate::state::ExchangeState;
+use exchange_messages::{AccountId, CurrencyId, ParticipantId};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
-use wire::{AccountId, CurrencyId, ParticipantId};
 
 /// The number of accounts in a slice, which takes about 0.1 ms.
 const SLICE: usize = 1_024;

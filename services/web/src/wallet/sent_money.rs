@@ -1,11 +1,13 @@
 //! The outgoing cross-cluster transfers in flight, and the links to other clusters. Coordinators poll this
 //! state for work; see `docs/guides/several-clusters.md`.
 
+use exchange_messages::event::{EventData, MoneySent};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use persist::{Malformed, Reader, persist, write_all};
 use std::collections::{BTreeMap, BTreeSet};
 use transit::{Links, credit_id};
-use wire::event::{Event, EventData, MoneySent};
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
+use wire::event::Event;
+use wire::{Nanos, Outbound};
 
 /// A cross-cluster transfer that has not been posted or voided yet.
 #[derive(Clone, Copy, Debug)]

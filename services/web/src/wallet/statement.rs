@@ -6,9 +6,10 @@
 use super::postings::{Positioned, PostingPage, search_earlier, search_postings};
 use super::{Posting, PostingKind};
 use crate::history::{AccountMovement, History, LogKey, LogView, MAX_SEARCHED, MovementKind, Page, Record};
+use exchange_messages::{InstrumentId, ParticipantId, TradeId};
 use std::io;
 use std::ops::Range;
-use wire::{InstrumentId, Nanos, Outbound, ParticipantId, TradeId};
+use wire::{Nanos, Outbound};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The id of a balance change ("movement") in a statement is its log position times this factor, plus its

@@ -4,22 +4,20 @@
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, MovementKind};
 use crate::ledger::Ledger;
+use exchange_messages::market::Balances;
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, CurrencyId, EventData, ExchangeEvent, InstrumentId, Money};
 use orders::OrderManager;
-use wire::contracts::ContractEvent;
-use wire::market::Balances;
-use wire::terms::Side;
-use wire::{AccountId, CurrencyId, Event, EventData, InstrumentId, Money};
+use wire::Event;
 
 /// The account and the instrument of an event about an order, a trade or a settlement.
 fn subject(event: &Event<'_>) -> Option<(AccountId, InstrumentId)> {
-    if let Some(ContractEvent::PositionSettled(body)) = event.contract() {
-        return Some((body.account, body.instrument));
-    }
     let order = match event.data().ok()? {
+        EventData::PositionSettled(body) => return Some((body.account, body.instrument)),
         EventData::Accepted(body) => body.order,
         EventData::Filled(body) => body.order,
         EventData::Cancelled(body) => body.order,
-        EventData::Replaced(body) => body.order,
+        EventData::Replaced(body) | EventData::TriggerFollows(body) => body.order,
         EventData::Restated(body) => body.order,
         EventData::Triggered(body) => body.order,
         EventData::TradeBusted(body) => return Some((body.trade.account, body.trade.instrument)),

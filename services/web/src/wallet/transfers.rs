@@ -7,6 +7,8 @@
 use super::Posting;
 use super::recent_ids::{Entry, RecentIds};
 use crate::history::{CheckedFile, Checksums, DamagedFiles, LogView, MissingHistory, move_file};
+use exchange_messages::batch::MAX_OPERATIONS;
+use exchange_messages::{ClOrdId, ParticipantId};
 use smallvec::SmallVec;
 use std::fs::File;
 use std::io;
@@ -14,8 +16,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
-use wire::batch::MAX_OPERATIONS;
-use wire::{ClOrdId, ParticipantId};
 use zerocopy::{IntoBytes, transmute};
 
 /// The number of entries per index file.

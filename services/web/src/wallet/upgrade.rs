@@ -9,11 +9,12 @@
 
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, LogView, RECORDS_PER_READ, Record, RecordLog};
+use exchange_messages::{Money, ParticipantId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::io;
 use std::mem::offset_of;
-use wire::{Money, Nanos, Outbound, ParticipantId};
+use wire::{Nanos, Outbound};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A posting of release 0.1: the first fields of a [`Posting`].

@@ -9,10 +9,11 @@
 
 use super::Posting;
 use crate::history::{History, LogKey, LogView};
+use exchange_messages::{AccountId, CurrencyId};
 use orders::ValueDateTracker;
 use std::collections::BTreeMap;
 use std::io;
-use wire::{AccountId, CurrencyId, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 const RUN_LEN: u8 = 64;

@@ -3,11 +3,12 @@
 
 use anyhow::{anyhow, ensure};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::ParticipantId;
 use http_common::webhooks::{Signer, check_url};
 use node::Configuration;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use wire::{Outbound, ParticipantId};
+use wire::Outbound;
 
 /// Each receiver needs a connection, which counts against the node's spare descriptors.
 const MAX_RECEIVERS: usize = 500;

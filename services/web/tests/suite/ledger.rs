@@ -1,6 +1,8 @@
 //! After any run of the engine, its events alone yield the engine's accounts: money, positions, and what is
 //! withheld of both.
 
+use exchange_messages::terms::Checks;
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -9,8 +11,7 @@ use test_exchange::support::{GATEWAY, INCARNATION};
 use web::ExchangeState;
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
-use wire::terms::Checks;
-use wire::{AccountId, CurrencyId, Event, InstrumentId, Money, Rules};
+use wire::{Event, Rules};
 
 /// The interval, in commands, at which accounts are compared, since each comparison reads every open order.
 const EVERY: usize = 7;

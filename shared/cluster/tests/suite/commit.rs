@@ -6,7 +6,7 @@ use cluster::{CommitTracker, CommittedStream, EpochInfo, StreamState, StreamUpda
 use proptest::prelude::*;
 use wire::command::CommitStart;
 use wire::frame::Origin;
-use wire::{Ack, Command, CommandKind, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SourceSeq};
+use wire::{Ack, ClusterCommand, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SourceSeq};
 
 /// A log of one epoch with three loggers, and a tracker that has received all of it.
 fn one_epoch(opening: CommitStart, ticks: usize) -> (Log, CommitTracker) {
@@ -145,7 +145,9 @@ fn an_epoch_with_other_loggers_commits_nothing_before_its_opening_frame() {
 #[test]
 fn a_follower_that_starts_after_the_first_frame_needs_the_start_of_the_epoch_to_count_acknowledgements() {
     let (log, _) = one_epoch(CommitStart::AtStart, 9);
-    let Ok(Command::EpochStart(start)) = log.frame(1).command() else { panic!("the first frame") };
+    let Ok(ClusterCommand::EpochStart(start)) = log.frame(1).cluster_command() else {
+        panic!("the first frame")
+    };
     let started = EpochInfo::from_start(at(&log, 1), start);
     let begin = |started: Option<EpochInfo>, epoch| {
         let mut stream = CommittedStream::resume(at(&log, 4), 100, started);
@@ -216,7 +218,7 @@ proptest! {
         batch: prop::sample::Index,
         acknowledged: prop::sample::Index,
     ) {
-        use CommandKind::{CancelOrder, NewOrder, SessionLogon, Snapshot, TransferMoney};
+        use exchange_messages::CommandKind::{CancelOrder, NewOrder, SessionLogon, Snapshot, TransferMoney};
         let (mut log, _) = one_epoch(CommitStart::AtStart, 0);
         let mut numbers = [0; 4];
         for (gateway, kind) in commands {
@@ -225,7 +227,7 @@ proptest! {
             let (source, source_seq) = (NodeId(gateway), SourceSeq(*number));
             let origin = Origin { source, incarnation: Incarnation(1), source_seq, received: Nanos(0) };
             let kind = *[CancelOrder, TransferMoney, SessionLogon, Snapshot].get(kind).unwrap_or(&NewOrder);
-            log.stamp_from(origin, 1, kind, &[]);
+            log.stamp_from(origin, 1, kind as u8, &[]);
         }
         let frames: Vec<_> = (1..=log.last().seq.0).map(|seq| log.frame(seq)).collect();
         let mut stream = CommittedStream::new(Position::GENESIS, 100);

@@ -7,8 +7,9 @@ use cluster::{
     InstructionRefusal, LeaderHeartbeat, Message, NodeHeartbeat, NodeOperation, OperatorRequest, Quorum,
     RecoveryOrder, Role, Supervisor, SurvivingLogger, Voter,
 };
-use wire::command::{AdoptedHistory, CommitStart, EndDay};
-use wire::terms::OperatorAction;
+use exchange_messages::command::EndDay;
+use wire::command::{AdoptedHistory, CommitStart};
+use wire::operators::OperatorAction;
 use wire::{Chain, Epoch, Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText, Seq, Term};
 
 const FAILOVER: u64 = 100;
@@ -993,9 +994,13 @@ fn a_halt_and_a_drain_overtake_any_number_of_waiting_instructions() {
     bench.pass(10);
     let before = bench.supervisor.control().operators().last_command();
     assert!((60..100).contains(&before), "{before}");
-    let (instrument, phase, act) =
-        (wire::InstrumentId::ALL, wire::terms::Phase::Halted, OperatorAction::default());
-    let halt = AdminCommand::of(&wire::command::SetPhase { instrument, phase, reserved: [0; 3], act });
+    let (instrument, phase, act) = (
+        exchange_messages::InstrumentId::ALL,
+        exchange_messages::terms::Phase::Halted,
+        OperatorAction::default(),
+    );
+    let halt =
+        AdminCommand::of(&exchange_messages::command::SetPhase { instrument, phase, reserved: [0; 3], act });
     for committed in 0..=6 {
         bench.leading.as_mut().unwrap().1.operator_commands = committed;
         (100..300).for_each(|id| bench.instruct(id, short()));

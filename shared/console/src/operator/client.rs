@@ -117,7 +117,9 @@ impl InstructionClient {
             {
                 Ok(())
             }
-            Some(InstructionRefusal::NotAnOperatorCommand(kind)) if kind == wire::CommandKind::Tick as u8 => {
+            Some(InstructionRefusal::NotAnOperatorCommand(kind))
+                if kind == wire::ClusterCommandKind::Tick as u8 =>
+            {
                 bail!(
                     "the leading supervisor's release cannot open a cluster: upgrade the supervisors; nothing was changed"
                 )

@@ -27,7 +27,8 @@ fn messages_with_attachments_are_read_back_whole_after_a_restart() {
     let (mut stamper, mut last) = (Stamper::new(), wire::Position::GENESIS);
     let mut attach = |length: usize| {
         let (mut frame, mut attached) = (stamper.next(1), wire::AttachmentBuffer::default());
-        attached.add_with(wire::AttachmentKind::Call, |bytes| bytes.resize(bytes.len() + length, 7));
+        attached
+            .add_with(exchange_messages::AttachmentKind::Call, |bytes| bytes.resize(bytes.len() + length, 7));
         wire::frame::attach(&mut frame, attached.get());
         last = wire::frame::stamp(&mut frame, last, Epoch(1), wire::Nanos(5));
         frame

@@ -20,8 +20,8 @@ use std::time::Duration;
 use wire::command::RulesVersion;
 use wire::frame::{self, Origin};
 use wire::{
-    AttachmentBuffer, AttachmentKind, CommandKind, Epoch, Event, Frame, Incarnation, MAX_FRAME_LEN, Nanos,
-    NodeId, Rules, SourceSeq,
+    AttachmentBuffer, ClusterAttachmentKind, ClusterCommandKind, Epoch, Event, Frame, Incarnation,
+    MAX_FRAME_LEN, Nanos, NodeId, Rules, SourceSeq,
 };
 use zerocopy::IntoBytes;
 
@@ -102,9 +102,9 @@ impl Log {
             received: self.now,
         };
         let (mut buffer, mut attached) = ([0; MAX_FRAME_LEN], AttachmentBuffer::default());
-        let length = frame::write_any(&mut buffer, origin, kind, body);
+        let length = frame::write_body(&mut buffer, origin, kind, body);
         let mut bytes = buffer[..length].to_vec();
-        attached.add_bytes(AttachmentKind::Payload, payload);
+        attached.add_bytes(ClusterAttachmentKind::Payload, payload);
         frame::attach(&mut bytes, attached.get());
         self.stamp(bytes)
     }
@@ -116,12 +116,12 @@ impl Log {
 
     fn activate(&mut self, version: u32) -> Result<(), Divergence> {
         let body = RulesVersion { rules: Rules(version), reserved: [7, 0, 0, 0] };
-        self.append(CommandKind::RulesVersion as u8, body.as_bytes(), &[])
+        self.append(ClusterCommandKind::RulesVersion as u8, body.as_bytes(), &[])
     }
 
     fn activate_revision(&mut self) {
         let body = cluster::schema::service_activation(Rules(1));
-        self.append(CommandKind::RulesVersion as u8, body.as_bytes(), &[]).unwrap();
+        self.append(ClusterCommandKind::RulesVersion as u8, body.as_bytes(), &[]).unwrap();
     }
 
     fn snapshot(&self) -> Vec<u8> {

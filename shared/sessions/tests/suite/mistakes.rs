@@ -5,10 +5,10 @@ use app::Machine;
 use sessions::ServiceMachine;
 use sessions::protocol::{COMMAND_KIND, Head, Kind};
 use wire::frame::{self, Origin};
-use wire::{CommandKind, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq};
+use wire::{ClusterCommandKind, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq};
 use zerocopy::IntoBytes;
 
-const TICK: u8 = CommandKind::Tick as u8;
+const TICK: u8 = ClusterCommandKind::Tick as u8;
 
 fn pass_a_day(log: &mut Log) {
     log.now = log.now.saturating_add(Nanos(DAY.as_nanos() as u64));
@@ -23,7 +23,8 @@ fn skip(log: &mut Log, kind: u8) {
         received: log.now,
     };
     let (mut bytes, head) = ([0; MAX_FRAME_LEN], Head::new(Kind::Request, 1));
-    let length = frame::write_any(&mut bytes, origin, kind, if kind == TICK { &[] } else { head.as_bytes() });
+    let length =
+        frame::write_body(&mut bytes, origin, kind, if kind == TICK { &[] } else { head.as_bytes() });
     frame::stamp(&mut bytes[..length], log.replica.position(), Epoch(1), log.now);
     log.replica.skip(&Frame::read(&bytes[..length]).unwrap()).unwrap();
 }

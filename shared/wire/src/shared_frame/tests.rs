@@ -1,5 +1,5 @@
 use super::*;
-use crate::frame::{Origin, stamp, write_any};
+use crate::frame::{Origin, stamp, write_body};
 use crate::{Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId};
 use proptest::prelude::*;
 
@@ -9,7 +9,7 @@ const ORIGIN: Origin =
 
 fn command(origin: Origin, kind: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = [0; MAX_FRAME_LEN];
-    let length = write_any(&mut bytes, origin, kind, body);
+    let length = write_body(&mut bytes, origin, kind, body);
     bytes[..length].to_vec()
 }
 

@@ -2,15 +2,15 @@
 
 use crate::support::{Log, QTY, TestRun, order, stamp_of, view};
 use checker::Promise::EventsSound;
-use wire::command::{InstrumentTerms, OperatorAction, Side};
-use wire::contracts::{
-    Contract, ContractChanged, ContractPosition, ContractState, PositionChange, PositionSettled, write_event,
+use exchange_messages::contracts::{Contract, ContractPosition, ContractState, PositionChange};
+use exchange_messages::event::{
+    ContractChanged, Filled, InstrumentDefined, Liquidity, OrderStatus, PositionSettled,
 };
-use wire::event::{self, EventMetadata, Filled, InstrumentDefined, Liquidity, OrderStatus, PublishingEngine};
-use wire::{
-    AttachmentBuffer, InstrumentId, MAX_FRAME_LEN, Money, Nanos, OrderId, Outbound, Price, Qty, ReportSeq,
-    SessionId, Symbol, TradeId,
-};
+use exchange_messages::terms::{InstrumentTerms, Side};
+use exchange_messages::{InstrumentId, Money, OrderId, Price, Qty, Symbol, TradeId};
+use wire::event::{EventMetadata, PublishingEngine};
+use wire::operators::OperatorAction;
+use wire::{AttachmentBuffer, MAX_FRAME_LEN, Nanos, Outbound, ReportSeq, SessionId, event};
 
 const ID: InstrumentId = InstrumentId::of_contract(9, 1);
 
@@ -75,11 +75,11 @@ fn settled_with(payments: &[(i64, i128, i128)]) -> TestRun {
             realized: Money(0),
             pool,
         };
-        add_event(&mut run, |to, metadata| write_event(to, metadata, &settled), &none);
+        add_event(&mut run, |to, metadata| wire::event::write(to, metadata, &settled), &none);
     }
     let pool = Money(payments.last().map_or(100, |(.., pool)| *pool));
     let changed = ContractChanged { instrument: ID, contract, pool, act: OperatorAction::default() };
-    add_event(&mut run, |to, metadata| write_event(to, metadata, &changed), &none);
+    add_event(&mut run, |to, metadata| wire::event::write(to, metadata, &changed), &none);
     run
 }
 

@@ -6,11 +6,14 @@ use checker::Promise::{
     EnginesAgree, EventsSound, GatewayOrder, LogsSound, NothingFalse, NothingLost, NothingTwice, OneHistory,
 };
 use checker::{Sessions, check};
-use wire::command::{AdoptedHistory, CommitStart, EpochOpen, Side, Tick};
-use wire::event::{Accepted, EventMetadata, OrderStatus};
+use exchange_messages::event::{Accepted, OrderStatus};
+use exchange_messages::terms::Side;
+use exchange_messages::{EventData, ExchangeEvent};
+use wire::command::{AdoptedHistory, CommitStart, EpochOpen, Tick};
+use wire::event::EventMetadata;
 use wire::{
-    Chain, Digest, Epoch, Event, EventData, Frame, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, Seq,
-    SessionId, SourceSeq, frame,
+    Chain, Digest, Epoch, Event, Frame, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, Seq, SessionId,
+    SourceSeq, frame,
 };
 
 /// A correct run with this log on all loggers, and its events and reports.

@@ -3,11 +3,11 @@
 use crate::support::{CLUSTER, Log, Message, TestRun, events_of, write_journal};
 use checker::segments::{Fault, JournalReader, SegmentsError, Stream};
 use checker::{CheckError, check};
+use exchange_messages::terms::Side;
 use journal::{Journal, Options};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use wire::cluster_id;
-use wire::command::Side;
 
 fn long() -> Log {
     let mut log = Log::started();

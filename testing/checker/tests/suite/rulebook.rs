@@ -3,16 +3,17 @@
 
 use crate::support::{Log, QTY, TestRun, expected, order, stamp_of, view};
 use checker::Promise::{EventsSound, NothingFalse, NothingLost, NothingTwice};
-use wire::command::{EndDay, MassCancel, MassScope, OperatorAction, Side};
-use wire::event::{
-    Accepted, CancelReason, Cancelled, DayEnded, DoneReported, EventMetadata, Filled, Liquidity,
-    MassStatusRejected, MassStatusReported, OrderStatus, OrderView, RejectReason, Replaced, Restated,
-    StatusRejected, StatusReported, TradeBusted, TradeCorrected, TradeSide, Triggered,
+use exchange_messages::command::{EndDay, MassCancel};
+use exchange_messages::event::{
+    Accepted, CancelReason, Cancelled, DayEnded, DoneReported, Filled, Liquidity, MassStatusRejected,
+    MassStatusReported, OrderStatus, OrderView, RejectReason, Replaced, Restated, StatusRejected,
+    StatusReported, TradeBusted, TradeCorrected, TradeSide, Triggered,
 };
-use wire::{
-    AccountId, ClOrdId, EventBody, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty,
-    ReportSeq, SessionId, TradeId,
-};
+use exchange_messages::terms::{MassScope, Side};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, Notional, OrderId, Price, Qty, TradeId};
+use wire::event::EventMetadata;
+use wire::operators::OperatorAction;
+use wire::{EventBody, Nanos, Outbound, ReportSeq, SessionId};
 
 /// The first order of session 1, which is frame and event 6. Its client's reports continue from 3.
 fn one_order() -> TestRun {

@@ -6,12 +6,13 @@ use super::order::Order;
 use super::trading::{Party, Trade};
 use super::{ClOrdIdUse, Fault, Model, Position};
 use crate::support::OwnedExtension;
-use wire::command::{
-    AccountStatus, BustTrade, Checks, CorrectTrade, OperatorAction, Overdraft, Permission, RiskLimits, Side,
-};
-use wire::event::{OrderStatus, RejectReason, TradeBusted, TradeCorrected, TradeSide};
-use wire::extension::{ExecutionChange, LastReport, OrderState};
-use wire::{AccountId, CurrencyId, InstrumentId, Money, Notional, Outbound, Price, Qty, TradeId};
+use exchange_messages::command::{BustTrade, CorrectTrade};
+use exchange_messages::event::{OrderStatus, RejectReason, TradeBusted, TradeCorrected, TradeSide};
+use exchange_messages::extension::{ExecutionChange, LastReport, OrderState};
+use exchange_messages::terms::{AccountStatus, Checks, Overdraft, Permission, RiskLimits, Side};
+use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Notional, Price, Qty, TradeId};
+use wire::Outbound;
+use wire::operators::OperatorAction;
 
 impl Model {
     /// What is checked in fact. A contract is announced with risk checks, but checks funds too.
@@ -369,7 +370,7 @@ impl Model {
         self.settle(was, -1);
         is.into_iter().for_each(|is| self.settle(is, 1));
         let leaves_debt = self.leaves_debt(was, &before);
-        if leaves_debt && self.attached.get().value::<wire::operators::UnlessDebt>().is_some() {
+        if leaves_debt && self.attached.get().value::<exchange_messages::operators::UnlessDebt>().is_some() {
             (self.money, self.positions, self.collected) = kept;
             self.refuse(kind, RejectReason::InsufficientFunds);
             return None;

@@ -1,22 +1,23 @@
 //! §1, §7, §8, §10: administrative commands.
 
 use super::{ClOrdIdUse, Instrument, Model};
-use wire::batch::MovementId;
-use wire::command::{
-    CancelFor, Checks, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, EndDay,
-    InstrumentTerms, MassCancelFor, MassScope, MoveMoney, MoveShares, OperatorAction, Phase, SetBands,
-    SetLead, SetLimits, SetPermission, SetTrading, SetVerification, Trading, Transfer, Verification,
+use exchange_messages::batch::MovementId;
+use exchange_messages::command::{
+    CancelFor, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, EndDay, MassCancelFor,
+    MoveMoney, MoveShares, SetBands, SetLead, SetLimits, SetPermission, SetTrading, SetVerification,
 };
-use wire::event::{
+use exchange_messages::event::{
     AccountDefined, AdministrationRefused, BandsChanged, CancelReason, CurrencyDefined, DayEnded,
     InstrumentDefined, LeadChanged, LimitsChanged, MassCancelledFor, MoneyMoved, ParticipantDefined,
     PermissionChanged, RejectReason, SessionAssigned, SharesMoved, TradingChanged, TradingDayBegan,
     VerificationChanged,
 };
-use wire::market::HouseFees;
-use wire::{
+use exchange_messages::market::HouseFees;
+use exchange_messages::terms::{Checks, InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification};
+use exchange_messages::{
     ClOrdId, Command, CurrencyCode, InstrumentId, ParticipantId, ParticipantName, Price, Qty, Symbol,
 };
+use wire::operators::OperatorAction;
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
@@ -25,7 +26,7 @@ const MOST: i64 = 1 << 40;
 /// of fees.
 pub(super) type Movement = (u32, Result<u16, u32>, Transfer, i128, bool);
 
-fn are_valid_bands(bands: &wire::command::Bands) -> bool {
+fn are_valid_bands(bands: &exchange_messages::terms::Bands) -> bool {
     let (low, high) = ({ bands.low }.0, { bands.high }.0);
     [low, high, { bands.collar }.0, { bands.reference }.0].iter().all(|p| (0..=MOST).contains(p))
         && (low == 0 || high == 0 || low <= high)
@@ -138,7 +139,7 @@ impl Model {
     }
 
     fn chooses_number(&self) -> bool {
-        self.rules >= 7 && self.attached.get().value::<wire::operators::FirstFree>().is_some()
+        self.rules >= 7 && self.attached.get().value::<exchange_messages::operators::FirstFree>().is_some()
     }
 
     fn define_currency(&mut self, c: &DefineCurrency) -> Result<(), RejectReason> {
@@ -158,7 +159,7 @@ impl Model {
             return Err(RejectReason::AlreadyDefined);
         }
         self.currencies.insert(number, (c.decimals, c.code));
-        let (currency, decimals, code) = (wire::CurrencyId(number), c.decimals, c.code);
+        let (currency, decimals, code) = (exchange_messages::CurrencyId(number), c.decimals, c.code);
         self.announce(CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         Ok(())
     }
@@ -467,7 +468,7 @@ impl Model {
     pub(super) fn free_holdings(&mut self) {
         for key @ (account, instrument) in self.holdings.clone() {
             let is_set = self.risk.contains_key(&key) || self.permissions.contains_key(&key);
-            let held = self.holding(wire::AccountId(account), InstrumentId(instrument));
+            let held = self.holding(exchange_messages::AccountId(account), InstrumentId(instrument));
             let is_empty = super::Position { day_volume: 0, ..held } == super::Position::default();
             if !is_set && is_empty && (held.day_volume == 0 || self.markets[&instrument].is_delisted) {
                 self.holdings.remove(&key);
@@ -511,13 +512,15 @@ impl Model {
         if is_ending {
             return Ok(());
         }
-        if self.rules < 9 || self.attached.get().value::<wire::attachment::KeepPhases>().is_none() {
+        if self.rules < 9
+            || self.attached.get().value::<exchange_messages::attachment::KeepPhases>().is_none()
+        {
             self.close_day(c)?;
             self.begin_day(c.act);
             return Ok(());
         }
-        let expired =
-            self.open_where(|o| o.ask.tif == wire::command::TimeInForce::Day || o.ask.is_immediate());
+        let expired = self
+            .open_where(|o| o.ask.tif == exchange_messages::terms::TimeInForce::Day || o.ask.is_immediate());
         if self.rules >= 10 {
             let ended = |_| Some(DayEnded { act: c.act }.into());
             self.cancel_many(&expired, CancelReason::Expired, (wire::SessionId(0), false), ended);
@@ -529,12 +532,12 @@ impl Model {
     }
 
     /// Ends the day of an exchange that stays open, once its day orders have expired.
-    pub(super) fn end_open_day(&mut self, act: wire::command::OperatorAction) {
+    pub(super) fn end_open_day(&mut self, act: wire::operators::OperatorAction) {
         self.instruments.values_mut().for_each(|known| known.prices.centre = known.reference);
         self.begin_day(act);
     }
 
-    fn begin_day(&mut self, act: wire::command::OperatorAction) {
+    fn begin_day(&mut self, act: wire::operators::OperatorAction) {
         self.volumes.clear();
         self.mass_cancels.clear();
         if self.rules >= 7 {

@@ -4,10 +4,14 @@ use super::order::{Ask, LadderKind, Order};
 use super::prices::by_the_exchange;
 use super::{Fault, Model};
 use crate::support::OwnedEvent;
+use exchange_messages::command::SetPhase;
+use exchange_messages::event::{
+    AuctionUncrossed, BandsChanged, CancelReason, Liquidity, PhaseChanged, RejectReason,
+};
+use exchange_messages::terms::{Checks, OrderType, Phase, Side, TimeInForce};
+use exchange_messages::{ClOrdId, InstrumentId, Price, Qty};
 use std::collections::BTreeSet;
-use wire::command::{Checks, OperatorAction, OrderType, Phase, SetPhase, Side, TimeInForce};
-use wire::event::{AuctionUncrossed, BandsChanged, CancelReason, Liquidity, PhaseChanged, RejectReason};
-use wire::{ClOrdId, InstrumentId, Price, Qty};
+use wire::operators::OperatorAction;
 
 fn reachable(from: Phase, to: Phase) -> bool {
     use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
@@ -53,7 +57,8 @@ impl Model {
     fn move_instrument(&mut self, id: InstrumentId, c: &SetPhase) -> bool {
         use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
         let (scheduled, is_timed) = (self.is_scheduled(), self.instrument_mut(id).prices.call.is_some());
-        let is_kept = self.rules >= 7 && self.attached.get().value::<wire::operators::KeepHalts>().is_some();
+        let is_kept = self.rules >= 7
+            && self.attached.get().value::<exchange_messages::operators::KeepHalts>().is_some();
         match (self.phase(id), c.phase) {
             _ if self.markets[&id.0].is_delisted => return false,
             step if self.is_contract(id)

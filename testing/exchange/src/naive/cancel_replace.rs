@@ -6,14 +6,16 @@ use super::slices::Unreported;
 use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::{OwnedEvent, OwnedExtension};
-use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
-use wire::command::{CancelOrder, MassCancel, MassScope, Phase, ReplaceOrder, Side, TimeInForce};
-use wire::event::{
+use exchange_messages::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
+use exchange_messages::command::{CancelOrder, MassCancel, ReplaceOrder};
+use exchange_messages::event::{
     CancelReason, CancelRejected, MassCancelRejected, MassCancelled, OrderStatus, RejectReason, Replaced,
     ResponseTo,
 };
-use wire::stops::{StopLoss, Trail};
-use wire::{AccountId, ClOrdId, InstrumentId, OrderId, RefusalText, SessionId};
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::{MassScope, Phase, Side, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, OrderId, RefusalText};
+use wire::SessionId;
 
 /// Number and status of the order that a request names, as in the rejection; and its present ClOrdID under rules 2.
 type Named = (u64, OrderStatus, Option<ClOrdId>);
@@ -181,7 +183,7 @@ impl Model {
         let same_life = asked.tif == old.ask.tif || (until_it_ends(asked.tif) && until_it_ends(old.ask.tif));
         if (asked.instrument, asked.side, asked.kind) != (old.ask.instrument, old.ask.side, old.ask.kind)
             || !same_life
-            || wire::OrderId(old.id).is_quote()
+            || exchange_messages::OrderId(old.id).is_quote()
             || self.requested_reduce_only().is_some_and(|flag| flag != old.is_reduce_only)
         {
             return Err(RejectReason::OrderMismatch);
@@ -387,7 +389,7 @@ impl Model {
         let has_key = self.rules >= 9
             && !is_of_participant
             && delay.is_none()
-            && self.attached.get().value::<wire::attachment::IdempotentCancel>().is_some();
+            && self.attached.get().value::<exchange_messages::attachment::IdempotentCancel>().is_some();
         let recent =
             self.mass_cancels.iter().rev().filter(|(first, _)| has_key && { first.session } == session);
         let first = recent.take(64).find(|(first, _)| { first.cl_ord_id } == { c.cl_ord_id }).copied();

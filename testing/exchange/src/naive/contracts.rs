@@ -3,12 +3,14 @@
 use super::prices::by_the_exchange;
 use super::{Fault, Instrument, Model};
 use crate::support::OwnedExtension;
+use exchange_messages::command::{EndContract, ListContract, SettleContract};
+use exchange_messages::contracts::{Contract, ContractState};
+use exchange_messages::event::{CancelReason, ContractChanged, InstrumentDefined, RejectReason};
+use exchange_messages::terms::{Checks, InstrumentTerms, Phase};
+use exchange_messages::{AttachmentKind, InstrumentId, Money, Price, Symbol};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::command::{Checks, InstrumentTerms, OperatorAction, Phase};
-use wire::contracts::{Contract, ContractChanged, ContractState};
-use wire::event::{CancelReason, InstrumentDefined, RejectReason};
-use wire::extra::{EndContract, ListContract, SettleContract};
-use wire::{AttachmentKind, InstrumentId, Money, Nanos, Price, Seq, SessionId, Symbol};
+use wire::operators::OperatorAction;
+use wire::{Nanos, Seq, SessionId};
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;

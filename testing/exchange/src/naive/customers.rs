@@ -2,11 +2,13 @@
 
 use super::Model;
 use super::keys::Key;
-use wire::command::{EngineLimit, OperatorAction, RaiseLimit, Verification};
-use wire::event::{AccountOpened, ParticipantDefined, RejectReason, SessionNamed};
-use wire::extra::{CreateCustomer, OpenAccountFor, SetSession};
-use wire::keys::TokenHash;
-use wire::{AccountName, ClOrdId, CompId, ParticipantId, ParticipantName, SessionId};
+use exchange_messages::command::{CreateCustomer, OpenAccountFor, RaiseLimit, SetSession};
+use exchange_messages::event::{AccountOpened, ParticipantDefined, RejectReason, SessionNamed};
+use exchange_messages::keys::TokenHash;
+use exchange_messages::terms::{EngineLimit, Verification};
+use exchange_messages::{AccountName, ClOrdId, CompId, ParticipantId, ParticipantName};
+use wire::SessionId;
+use wire::operators::OperatorAction;
 
 /// The number after the highest one in use, and at least 100,000.
 fn next_number<'a>(used: impl Iterator<Item = &'a u32>) -> u32 {

@@ -1,8 +1,9 @@
 //! §14: cancel on disconnect.
 
 use super::{Fault, Model};
-use wire::command::{CancelOnDisconnect, CancelWhen, LogoutReason};
-use wire::event::CancelReason;
+use exchange_messages::command::LogoutReason;
+use exchange_messages::event::CancelReason;
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen};
 use wire::{Incarnation, NodeId, SessionId};
 
 impl Model {

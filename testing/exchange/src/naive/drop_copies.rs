@@ -2,8 +2,9 @@
 
 use super::{Fault, Model};
 use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
-use wire::command::{DropCopy, MassScope, SetDropCopy};
-use wire::event::{DropCopyChanged, RejectReason};
+use exchange_messages::command::SetDropCopy;
+use exchange_messages::event::{DropCopyChanged, RejectReason};
+use exchange_messages::terms::{DropCopy, MassScope};
 use wire::{Outbound, SessionId};
 
 /// Whose reports are copied.

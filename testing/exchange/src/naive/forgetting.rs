@@ -1,9 +1,10 @@
 //! §9, client order ids: which of them are remembered under rules 3, and what the gateway's index adds.
 
 use super::{ClOrdIdUse, Fault, Model};
+use exchange_messages::ClOrdId;
+use exchange_messages::event::OrderView;
 use std::collections::BTreeMap;
-use wire::event::OrderView;
-use wire::{ClOrdId, SessionId};
+use wire::SessionId;
 
 /// What a session has used a client order id for.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,14 +1,16 @@
 //! API keys, and sessions that act for others (`docs/internals/sessions.md`).
 
 use super::{Fault, Model};
-use wire::command::{CancelOrder, MassCancel, MassStatusRequest, ReplaceOrder, StatusRequest};
-use wire::event::{
+use exchange_messages::command::{
+    CancelOrder, CreateKey, MassCancel, MassStatusRequest, ReplaceOrder, StatusRequest, TrustSession,
+};
+use exchange_messages::event::{
     CancelRejected, MassCancelRejected, MassStatusRejected, OrderStatus, RejectReason, Rejected, ResponseTo,
     SessionAssigned, StatusRejected, TransferRejected,
 };
-use wire::extra::{CreateKey, TrustSession};
-use wire::keys::{LogonToken, Scopes, TokenHash};
-use wire::{Command, OrderId, ParticipantId, Seq, SessionId};
+use exchange_messages::keys::{KeyId, LogonToken, Scopes, TokenHash};
+use exchange_messages::{Command, OrderId, ParticipantId};
+use wire::{Seq, SessionId};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Key {
@@ -153,7 +155,7 @@ impl Model {
 
     /// Rejects a request about orders that was first attempted before this trading day began.
     pub(super) fn reject_if_late(&mut self, command: &Command<'_>) -> bool {
-        let first = self.attached.get().value::<wire::attachment::FirstAttempt>();
+        let first = self.attached.get().value::<exchange_messages::attachment::FirstAttempt>();
         let (session, seq) = match command {
             _ if self.rules < 8 || first.is_none_or(|first| { first.0 }.0 >= self.day_began) => return false,
             Command::NewOrder(c) => (c.session, c.client_seq),

@@ -2,8 +2,9 @@
 
 use super::Model;
 use exchange::Limits;
-use wire::command::{EngineLimit, RaiseLimit};
-use wire::event::{LimitRaised, RejectReason};
+use exchange_messages::command::RaiseLimit;
+use exchange_messages::event::{LimitRaised, RejectReason};
+use exchange_messages::terms::EngineLimit;
 
 impl Model {
     pub(super) fn raise_limit(&mut self, c: &RaiseLimit) -> Result<(), RejectReason> {

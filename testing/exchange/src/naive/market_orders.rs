@@ -2,10 +2,11 @@
 
 use super::order::{Ask, Order};
 use super::{Fault, Model};
-use wire::attachment::Amount;
-use wire::command::{Algorithm, Checks, NewOrder, OrderType, Phase, SelfTrade, Side, TimeInForce};
-use wire::event::{CancelReason, OrderView, RejectReason};
-use wire::{AccountId, ClOrdId, InstrumentId};
+use exchange_messages::attachment::Amount;
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::{CancelReason, OrderView, RejectReason};
+use exchange_messages::terms::{Algorithm, Checks, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId};
 
 /// What the book has for an order.
 #[derive(Clone, Copy, Default)]

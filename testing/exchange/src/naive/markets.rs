@@ -2,11 +2,11 @@
 
 use super::order::Ask;
 use super::{Fault, Model};
-use wire::command::{Checks, InstrumentTerms, Phase};
-use wire::event::{CancelReason, RejectReason};
-use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{BaseAsset, Delisted, Fees, Lot, TickBand};
-use wire::{AttachmentKind, InstrumentId, Price};
+use exchange_messages::command::{SetFeeTier, SetMarket};
+use exchange_messages::event::{CancelReason, RejectReason};
+use exchange_messages::market::{BaseAsset, Delisted, Fees, Lot, TickBand};
+use exchange_messages::terms::{Checks, InstrumentTerms, Phase};
+use exchange_messages::{AttachmentKind, InstrumentId, Price};
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
@@ -64,7 +64,9 @@ impl Model {
         if let Some(Delisted(is_delisted)) = attached.value() {
             market.is_delisted = is_delisted != 0;
         }
-        if let Some(wire::market::MinimumValue(value)) = attached.value().filter(|_| self.rules >= 7) {
+        if let Some(exchange_messages::market::MinimumValue(value)) =
+            attached.value().filter(|_| self.rules >= 7)
+        {
             market.minimum_value = value.0.max(0);
         }
         Some((terms, market))

@@ -31,23 +31,24 @@ mod trading;
 
 use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
 use exchange::Limits;
+use exchange_messages::customers::FixVersion;
+use exchange_messages::event::{
+    CancelReason, Cancelled, EpochStarted, GatewayOpened, MoneyTransferred, OrderStatus, OrderView,
+    RejectReason, RulesActivated,
+};
+use exchange_messages::extension::ChangeIdCheck;
+use exchange_messages::keys::{Agent, TokenHash};
+use exchange_messages::terms::{
+    CancelOnDisconnect, InstrumentTerms, Permission, RiskLimits, Side, Verification,
+};
+use exchange_messages::{AccountId, ClOrdId, Command, CommandExtension, CompId, ExchangeFrame, InstrumentId};
 pub use fault::Fault;
 pub use markets::Market;
 use order::{LadderKind, Order};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use wire::command::{
-    CancelOnDisconnect, InstrumentTerms, Permission, Presence, RiskLimits, Side, Verification,
-};
-use wire::customers::FixVersion;
-use wire::event::{
-    CancelReason, Cancelled, EpochStarted, GatewayOpened, MoneyTransferred, OrderStatus, OrderView,
-    RejectReason, RulesActivated,
-};
-use wire::extension::ChangeIdCheck;
-use wire::keys::{Agent, TokenHash};
+use wire::command::Presence;
 use wire::{
-    AccountId, AnyCommand, AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CompId,
-    ExtraCommand, Frame, Incarnation, InstrumentId, NodeId, Outbound, ReportSeq, SessionId,
+    AttachmentBuffer, Attachments, Chain, Frame, Incarnation, NodeId, Outbound, ReportSeq, SessionId,
 };
 
 /// What a ClOrdID was used for.
@@ -132,7 +133,7 @@ pub struct Model {
     /// Under rules 4: the command that took a session from its participant last, and when.
     moved: BTreeMap<u32, (u64, u64)>,
     instruments: BTreeMap<u32, Instrument>,
-    currencies: BTreeMap<u16, (u8, wire::CurrencyCode)>,
+    currencies: BTreeMap<u16, (u8, exchange_messages::CurrencyCode)>,
     /// By number: whether the kill switch is on.
     participants: BTreeMap<u32, bool>,
     accounts: BTreeMap<u32, u32>,
@@ -163,7 +164,7 @@ pub struct Model {
     shares: BTreeMap<u32, i128>,
     holdings: BTreeSet<(u32, u32)>,
     /// Under rules 9: the day's mass cancels with an idempotency key, and how many orders each cancelled.
-    mass_cancels: Vec<(wire::command::MassCancel, u32)>,
+    mass_cancels: Vec<(exchange_messages::command::MassCancel, u32)>,
     unreported: Vec<slices::Unreported>,
     /// The command that produced the last slice, and its time.
     last_slice: (u64, u64),
@@ -297,17 +298,16 @@ impl Model {
 
     /// Executes one command and returns its events, in order.
     pub fn apply(&mut self, frame: &Frame<'_>) -> Vec<SentEvent> {
-        let (header, command) =
-            (frame.header(), frame.any_command().expect("the tests write valid commands"));
+        let (header, command) = (frame.header(), frame.command().expect("the tests write valid commands"));
         let tenth = |time: u64| time / 100_000_000;
-        let is_check_due = tenth(self.now) != tenth({ header.timestamp }.0)
-            || matches!(command, AnyCommand::Extra(ExtraCommand::ResetTime(_)));
+        let is_check_due =
+            tenth(self.now) != tenth({ header.timestamp }.0) || matches!(command, Command::ResetTime(_));
         (self.seq, self.now, self.sender) =
             ({ header.sequence }.0, { header.timestamp }.0, (header.source, header.incarnation));
         (self.chain, self.fixed_centres) = (frame.position().chain, None);
         self.is_too_old = self.max_order_age.is_some_and(|limit| header.age().0 > limit);
         self.attached.set(if self.rules >= 6 { frame.attachments() } else { Attachments::NONE });
-        if let AnyCommand::Extra(ExtraCommand::ResetTime(_)) = command {
+        if let Command::ResetTime(_) = command {
             self.reset_time();
         }
         self.expire();
@@ -324,27 +324,25 @@ impl Model {
             self.free_holdings();
         }
         self.forget_ids();
-        if let AnyCommand::Extra(_) = command {
+        let is_since_rules_6 = command.since().0 >= 6;
+        if is_since_rules_6 {
             self.report_unfunded_of_events();
         }
         let agent = self.attached.get().value::<Agent>();
+        let is_answered = !is_since_rules_6
+            && (agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command))
+                || self.reject_if_late(&command));
         match command {
-            AnyCommand::Base(command) if agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command)) => {}
-            AnyCommand::Base(command) if self.reject_if_late(&command) => {}
-            AnyCommand::Base(command) if self.is_withdrawn() => {
-                self.refuse(command.kind() as u8, RejectReason::TooLate);
-            }
-            AnyCommand::Extra(command) if self.is_withdrawn() => {
-                self.refuse(command.kind() as u8, RejectReason::TooLate);
-            }
-            AnyCommand::Base(command) => self.execute(&command, frame.extension()),
-            AnyCommand::Extra(command) => self.execute_extra(command),
+            _ if is_answered => {}
+            _ if self.is_withdrawn() => self.refuse(command.kind() as u8, RejectReason::TooLate),
+            _ if is_since_rules_6 => self.execute_since_rules_6(command),
+            _ => self.execute(&command, frame.extension()),
         }
         // Every command of an operator has an event, which the audit trail shows.
         if !std::mem::take(&mut self.is_result_put_off)
             && self.rules >= 8
             && self.sender.0 == wire::OPERATORS
-            && command.from_operator()
+            && command.kind().from_operator()
             && self.out.is_empty()
         {
             self.announce_nothing(command.act().unwrap_or_default());
@@ -359,51 +357,50 @@ impl Model {
         std::mem::take(&mut self.out)
     }
 
-    /// The commands of rules 6.
-    fn execute_extra(&mut self, command: ExtraCommand<'_>) {
+    fn execute_since_rules_6(&mut self, command: Command<'_>) {
         let done = match command {
-            ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) if self.rules < 6 => return,
-            ExtraCommand::LedgerBatch(c) => return self.execute_batch(c),
-            ExtraCommand::MassQuote(c) => return self.mass_quote(c),
-            ExtraCommand::RecallIds(_) if self.rules >= 7 => return self.recall_ids(),
-            ExtraCommand::NextSlice(c) if self.rules >= 9 => {
+            Command::LedgerBatch(_) | Command::MassQuote(_) if self.rules < 6 => return,
+            Command::LedgerBatch(c) => return self.execute_batch(c),
+            Command::MassQuote(c) => return self.mass_quote(c),
+            Command::RecallIds(_) if self.rules >= 7 => return self.recall_ids(),
+            Command::NextSlice(c) if self.rules >= 9 => {
                 self.report_due_slice(Some(c.after));
                 return self.settle_due_slice(Some(c.after));
             }
-            ExtraCommand::ResetTime(_) => return,
+            Command::ResetTime(_) => return,
             _ if self.rules < 6 => Err(RejectReason::OutOfRange),
-            ExtraCommand::SetReference(c) => self.set_reference(c),
-            ExtraCommand::SetLedgerRights(c) => self.set_ledger_rights(c),
-            ExtraCommand::CreateKey(c) => self.create_key(c),
-            ExtraCommand::RevokeKey(c) => self.revoke_key(c.key),
-            ExtraCommand::TrustSession(c) => self.trust_session(c),
-            ExtraCommand::CreateCustomer(c) => self.create_customer(c),
-            ExtraCommand::OpenAccountFor(c) => self.open_account_for(c),
-            ExtraCommand::SetSession(c) => self.set_session(c),
-            ExtraCommand::SetMarket(c) => self.set_market(c),
-            ExtraCommand::SetFeeTier(c) => self.set_fee_tier(c),
-            ExtraCommand::AuditNote(c) if self.rules >= if c.request as u8 > 6 { 9 } else { 8 } => {
+            Command::SetReference(c) => self.set_reference(c),
+            Command::SetLedgerRights(c) => self.set_ledger_rights(c),
+            Command::CreateKey(c) => self.create_key(c),
+            Command::RevokeKey(c) => self.revoke_key(c.key),
+            Command::TrustSession(c) => self.trust_session(c),
+            Command::CreateCustomer(c) => self.create_customer(c),
+            Command::OpenAccountFor(c) => self.open_account_for(c),
+            Command::SetSession(c) => self.set_session(c),
+            Command::SetMarket(c) => self.set_market(c),
+            Command::SetFeeTier(c) => self.set_fee_tier(c),
+            Command::AuditNote(c) if self.rules >= if c.request as u8 > 6 { 9 } else { 8 } => {
                 return self.announce_nothing(c.act);
             }
-            ExtraCommand::AuditNote(_) => Err(RejectReason::OutOfRange),
-            ExtraCommand::SetMaxOrderAge(c) if self.rules >= 10 => {
+            Command::AuditNote(_) => Err(RejectReason::OutOfRange),
+            Command::SetMaxOrderAge(c) if self.rules >= 10 => {
                 self.max_order_age = Some({ c.limit }.0);
                 Ok(())
             }
-            ExtraCommand::ListContract(c) if self.rules >= 10 => {
+            Command::ListContract(c) if self.rules >= 10 => {
                 self.list_contract(c).map(|()| self.announce_nothing(c.act))
             }
-            ExtraCommand::EndContract(c) if self.rules >= 10 => {
+            Command::EndContract(c) if self.rules >= 10 => {
                 self.end_contract(c).map(|()| self.announce_nothing(c.act))
             }
-            ExtraCommand::SettleContract(c) if self.rules >= 10 => {
+            Command::SettleContract(c) if self.rules >= 10 => {
                 self.settle_contract(c).map(|()| self.announce_nothing(c.act))
             }
-            ExtraCommand::SetMaxOrderAge(_)
-            | ExtraCommand::ListContract(_)
-            | ExtraCommand::EndContract(_)
-            | ExtraCommand::SettleContract(_) => Err(RejectReason::OutOfRange),
-            ExtraCommand::VoidHold(c) => self.void_hold(c),
+            Command::SetMaxOrderAge(_)
+            | Command::ListContract(_)
+            | Command::EndContract(_)
+            | Command::SettleContract(_) => Err(RejectReason::OutOfRange),
+            Command::VoidHold(c) => self.void_hold(c),
             other => self.execute_rules_7(other),
         };
         if let Err(reason) = done {
@@ -640,7 +637,7 @@ impl Model {
         let over = matches!(reason, CancelReason::Expired | CancelReason::AuctionRemainder);
         let status = if over { OrderStatus::Expired } else { OrderStatus::Cancelled };
         self.leak(order);
-        let view = OrderView { status, leaves: wire::Qty(0), ..order.view() };
+        let view = OrderView { status, leaves: exchange_messages::Qty(0), ..order.view() };
         self.cl_ord_ids.insert((order.session, order.cl_ord_id), ClOrdIdUse::Closed(order.id, view));
         self.report_extended(
             order.session,

@@ -5,10 +5,11 @@ use super::order::{Ask, LadderKind, Order};
 use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
-use wire::command::{Checks, NewOrder, OrderType, Phase, Side, Terms, TimeInForce};
-use wire::event::{Accepted, OrderStatus, OrderView, RejectReason, Rejected};
-use wire::extension::OrderState;
-use wire::{InstrumentId, Notional, OrderId, Qty};
+use exchange_messages::command::NewOrder;
+use exchange_messages::event::{Accepted, OrderStatus, OrderView, RejectReason, Rejected};
+use exchange_messages::extension::OrderState;
+use exchange_messages::terms::{Checks, OrderType, Phase, Side, Terms, TimeInForce};
+use exchange_messages::{InstrumentId, Notional, OrderId, Qty};
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
@@ -350,8 +351,11 @@ impl Model {
             .check_contract_terms(&Ask::of(&c.terms))
             .and_then(|()| self.quantity_of(c))
             .and_then(|qty| self.requested_condition(Ask { qty, ..Ask::of(&c.terms) }, None, 0));
-        let with =
-            |(ask, _): (Ask, _)| Terms { qty: Qty(ask.qty), stop_price: wire::Price(ask.stop), ..c.terms };
+        let with = |(ask, _): (Ask, _)| Terms {
+            qty: Qty(ask.qty),
+            stop_price: exchange_messages::Price(ask.stop),
+            ..c.terms
+        };
         let c = &NewOrder { terms: completed.map_or(c.terms, with), ..*c };
         let condition = completed.map(|(_, condition)| condition);
         let is_valid = matches!(self.check_new(c, condition), Ok(_) | Err((RejectReason::WouldTake, _)));

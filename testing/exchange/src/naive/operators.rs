@@ -2,12 +2,12 @@
 
 use super::Model;
 use super::trading::Trade;
+use exchange_messages::customers::CustomerTerms;
+use exchange_messages::event::{LimitRaised, RejectReason};
+use exchange_messages::terms::{Checks, EngineLimit, RiskLimits, SelfTrade};
+use exchange_messages::{AccountId, AccountName, Command, CurrencyId, InstrumentId};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::command::{Checks, EngineLimit, OperatorAction, RiskLimits, SelfTrade};
-use wire::customers::CustomerTerms;
-use wire::event::{LimitRaised, RejectReason};
-use wire::operators::Approval;
-use wire::{AccountId, AccountName, CurrencyId, ExtraCommand, InstrumentId};
+use wire::operators::{Approval, OperatorAction};
 
 const HOUR: u64 = 3_600_000_000_000;
 
@@ -42,11 +42,11 @@ impl Model {
         self.rules_7.proposals.contains_key(&id)
     }
 
-    pub(super) fn execute_rules_7(&mut self, command: ExtraCommand<'_>) -> Result<(), RejectReason> {
+    pub(super) fn execute_rules_7(&mut self, command: Command<'_>) -> Result<(), RejectReason> {
         let (state, now) = (&mut self.rules_7, self.now);
         let act = match command {
             _ if self.rules < 7 => return Err(RejectReason::OutOfRange),
-            ExtraCommand::Propose(c) => {
+            Command::Propose(c) => {
                 state.proposals.retain(|_, (until, ..)| *until + HOUR >= now);
                 if state.proposals.contains_key(&{ c.id }) {
                     return Err(RejectReason::AlreadyDefined);
@@ -54,14 +54,14 @@ impl Model {
                 state.proposals.insert(c.id, ({ c.until }.0, c.proposed, false));
                 c.act
             }
-            ExtraCommand::WithdrawProposal(c) => match state.proposals.get_mut(&{ c.id }) {
+            Command::WithdrawProposal(c) => match state.proposals.get_mut(&{ c.id }) {
                 Some((_, kind, is_withdrawn @ false)) if *kind == c.proposed => {
                     *is_withdrawn = true;
                     c.act
                 }
                 _ => return Err(RejectReason::TooLate),
             },
-            ExtraCommand::SetCustomerTerms(c) => {
+            Command::SetCustomerTerms(c) => {
                 let participant = { c.participant }.0;
                 if participant != 0 && !state.customers.contains_key(&participant) {
                     return Err(RejectReason::UnknownParticipant);
@@ -69,7 +69,7 @@ impl Model {
                 state.terms.insert(participant, c.terms);
                 c.act
             }
-            ExtraCommand::SetCustomerLimits(c) => {
+            Command::SetCustomerLimits(c) => {
                 if { c.instrument } != InstrumentId::ALL
                     && !self.instruments.contains_key(&{ c.instrument }.0)
                 {

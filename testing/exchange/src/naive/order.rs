@@ -1,10 +1,11 @@
 //! An open order of the model, and its terms in plain numbers.
 
 use super::stop_conditions::Condition;
-use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::{OrderStatus, OrderView};
-use wire::market::Fees;
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, OrderId, Price, Qty, SessionId};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::market::Fees;
+use exchange_messages::terms::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Notional, OrderId, Price, Qty};
+use wire::{Nanos, SessionId};
 
 /// The terms of an order as plain numbers.
 #[derive(Clone, Copy, Debug, PartialEq)]

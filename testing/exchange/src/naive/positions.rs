@@ -3,10 +3,11 @@
 use super::order::{Ask, Order};
 use super::{Fault, Model};
 use crate::support::OwnedExtension;
-use wire::command::{OrderType, Side, TimeInForce};
-use wire::contracts::{ContractPosition, PositionChange, PositionSettled, ReduceOnly};
-use wire::event::{CancelReason, RejectReason};
-use wire::{AccountId, AttachmentKind, ClOrdId, InstrumentId, Money, Price, SessionId};
+use exchange_messages::contracts::{ContractPosition, PositionChange, ReduceOnly};
+use exchange_messages::event::{CancelReason, PositionSettled, RejectReason};
+use exchange_messages::terms::{OrderType, Side, TimeInForce};
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, InstrumentId, Money, Price};
+use wire::SessionId;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Held {

@@ -2,11 +2,13 @@
 
 use super::order::{LadderKind, Order};
 use super::{Fault, Instrument, Model};
-use wire::auction::{CallReason, Corridor, PriceControls};
-use wire::command::{OperatorAction, Phase, Side};
-use wire::event::{BandsChanged, PhaseChanged, RejectReason};
-use wire::extra::SetReference;
-use wire::{AttachmentKind, InstrumentId, OperatorName, Price, ReasonText};
+use exchange_messages::auction::{CallReason, Corridor, PriceControls};
+use exchange_messages::command::SetReference;
+use exchange_messages::event::{BandsChanged, PhaseChanged, RejectReason};
+use exchange_messages::terms::{Phase, Side};
+use exchange_messages::{AttachmentKind, InstrumentId, Price};
+use wire::operators::OperatorAction;
+use wire::{OperatorName, ReasonText};
 
 const MILLISECOND: u64 = 1_000_000;
 

@@ -2,12 +2,13 @@
 
 use super::Model;
 use super::order::{Ask, Order};
+use exchange_messages::command::{MassQuote, NewOrder};
+use exchange_messages::event::{CancelReason, MassCancelled, Restated};
+use exchange_messages::quotes::{PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry};
+use exchange_messages::terms::{MassScope, Side, Terms};
+use exchange_messages::{ClOrdId, InstrumentId, OrderId};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::command::{MassScope, NewOrder, Side, Terms};
-use wire::event::{CancelReason, MassCancelled, Restated};
-use wire::extra::MassQuote;
-use wire::quotes::{PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry};
-use wire::{ClOrdId, InstrumentId, OrderId, Outbound, SessionId};
+use wire::{Outbound, SessionId};
 
 /// The protection of a participant, or of a session without one.
 #[derive(Clone, Debug, Default)]

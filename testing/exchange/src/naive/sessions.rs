@@ -1,15 +1,17 @@
 //! §13: the owner of a session, and the message numbers of both sides.
 
 use super::{Fault, Model};
-use wire::command::{
-    BeginNumbers, LogoutReason, NameSession, OperatorAction, ResetSeqNums, ResetSession,
-    SequenceNumberRequest, SessionLogon, SessionLogout, SessionMark,
+use exchange_messages::command::{
+    BeginNumbers, LogoutReason, NameSession, ResetSeqNums, ResetSession, SequenceNumberRequest, SessionLogon,
+    SessionLogout, SessionMark,
 };
-use wire::event::{
+use exchange_messages::event::{
     AdministrationRefused, RejectReason, SessionClosed, SessionNamed, SessionNumbers, SessionOpened,
     SessionReset,
 };
-use wire::{Command, CompId, ReportSeq, SessionId};
+use exchange_messages::{Command, CompId};
+use wire::operators::OperatorAction;
+use wire::{ReportSeq, SessionId};
 
 /// What a client has received, as its gateways have reported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -193,7 +195,7 @@ impl Model {
         {
             let known = self.confirmed.remove(&{ c.session }.0).unwrap_or(delivery.told);
             delivery.told = { c.told }.0.min(last);
-            if let Some(wire::attachment::ConfirmedReport(read)) =
+            if let Some(exchange_messages::attachment::ConfirmedReport(read)) =
                 self.attached.get().value().filter(|_| self.rules >= 9)
             {
                 self.confirmed.insert({ c.session }.0, known.max(read.0).min(delivery.told));

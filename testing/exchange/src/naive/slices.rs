@@ -3,9 +3,10 @@
 use super::Model;
 use super::order::Ask;
 use crate::support::OwnedEvent;
-use wire::command::Phase;
-use wire::event::CancelReason;
-use wire::{ClOrdId, OrderId, Seq, SessionId};
+use exchange_messages::event::CancelReason;
+use exchange_messages::terms::Phase;
+use exchange_messages::{ClOrdId, OrderId};
+use wire::{Seq, SessionId};
 
 /// Something that a mass cancel has yet to report.
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +130,7 @@ impl Model {
         }
         let book = self.book(ask.instrument, ask.side.opposite());
         let is_better = |one: i64, other: i64| {
-            if ask.side == wire::command::Side::Buy { one < other } else { one > other }
+            if ask.side == exchange_messages::terms::Side::Buy { one < other } else { one > other }
         };
         let offered_before = |price: i64| -> u128 {
             let others =

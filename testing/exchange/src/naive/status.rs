@@ -3,13 +3,13 @@
 use super::forgetting::Found;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
-use wire::command::{MassStatusRequest, StatusRequest};
-use wire::event::{
+use exchange_messages::command::{MassStatusRequest, StatusRequest};
+use exchange_messages::event::{
     DoneReported, MassStatusRejected, MassStatusReported, OrderView, RejectReason, StatusRejected,
     StatusReported,
 };
-use wire::extension::EndedOrder;
-use wire::{ClOrdId, Command, OrderId};
+use exchange_messages::extension::EndedOrder;
+use exchange_messages::{ClOrdId, Command, OrderId};
 
 impl Model {
     pub(super) fn status(&mut self, c: &StatusRequest) {
@@ -77,7 +77,7 @@ impl Model {
             return false;
         }
         let (asked, request, more) = (name, ClOrdId::default(), Some(OwnedExtension::PossibleResend));
-        if { order.leaves } > wire::Qty(0) {
+        if { order.leaves } > exchange_messages::Qty(0) {
             self.report_extended(session, StatusReported { order, asked, request }, more);
         } else {
             let body = DoneReported {

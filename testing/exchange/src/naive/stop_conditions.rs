@@ -3,10 +3,10 @@
 use super::Model;
 use super::order::{Ask, LadderKind, Order};
 use super::trading::Span;
-use wire::command::{Checks, OrderType, Phase, SelfTrade, Side, TimeInForce};
-use wire::event::{CancelReason, OrderView, RejectReason, Replaced};
-use wire::stops::{StopLoss, Trail};
-use wire::{ClOrdId, InstrumentId};
+use exchange_messages::event::{CancelReason, OrderView, RejectReason, Replaced};
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::{Checks, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use exchange_messages::{ClOrdId, InstrumentId};
 
 /// What an order waits for beyond its terms.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -325,7 +325,7 @@ impl Model {
     /// `has_matched` says whether the order has begun to match, and so has given up its funds.
     pub(super) fn continue_in_auction(&mut self, order: &Order, stop: Ask, has_matched: bool) {
         self.report_cancelled(order, CancelReason::NoLiquidity, ClOrdId::default());
-        let cl_ord_id = ClOrdId::of_successor(wire::OrderId(order.id));
+        let cl_ord_id = ClOrdId::of_successor(exchange_messages::OrderId(order.id));
         if self.cl_ord_ids.contains_key(&(order.session, cl_ord_id)) {
             return;
         }
@@ -334,13 +334,13 @@ impl Model {
             self.forget_ids();
         }
         let ask = Ask { qty: order.leaves(), ..stop };
-        let id = wire::OrderId::of_quote(wire::Outbound(self.next_event())).0;
+        let id = exchange_messages::OrderId::of_quote(wire::Outbound(self.next_event())).0;
         let (limit, condition) = (self.worst_price(&ask), Condition::None);
         let mut successor =
             Order { id, cl_ord_id, ask, limit, condition, at_market: None, cum: 0, notional: 0, ..*order };
         successor.funded_at = self.funding_price(&successor, has_matched);
         self.use_id(order.session, cl_ord_id, super::ClOrdIdUse::Open(id));
-        self.report(order.session, wire::event::Accepted { order: successor.view() });
+        self.report(order.session, exchange_messages::event::Accepted { order: successor.view() });
         let successor = self.trigger(successor);
         self.join_book(successor);
     }

@@ -4,10 +4,11 @@ use super::order::{LadderKind, Order};
 use super::stop_conditions::Condition;
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
-use wire::command::{Algorithm, OrderType, Phase, SelfTrade, Side, TimeInForce};
-use wire::event::{CancelReason, Filled, Liquidity, OrderView, Restated, Triggered};
-use wire::extension::LastReport;
-use wire::{AccountId, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, SessionId, TradeId};
+use exchange_messages::event::{CancelReason, Filled, Liquidity, OrderView, Restated, Triggered};
+use exchange_messages::extension::LastReport;
+use exchange_messages::terms::{Algorithm, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, OrderId, Price, Qty, TradeId};
+use wire::SessionId;
 
 /// One side of a trade.
 #[derive(Clone, Copy, Debug)]

@@ -4,20 +4,22 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::attachment::{
+use exchange_messages::attachment::{
     Amount, CancelAfter, ConfirmedReport, FirstAttempt, IdempotentCancel, KeepPhases, KillSwitch, NamedOrder,
     OwnSwitch, ShortSale,
 };
-use wire::auction::{Corridor, PriceControls};
-use wire::command::{MassCancel, MassScope, NewOrder, OrderType, Side, Terms};
-use wire::event::OrderView;
-use wire::extra::{MassQuote, ResetTime, SetReference};
-use wire::quotes::{
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::command::{MassCancel, MassQuote, NewOrder, SetReference};
+use exchange_messages::event::OrderView;
+use exchange_messages::quotes::{
     EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry,
     QuoteSide,
 };
-use wire::stops::{StopLoss, Trail};
-use wire::{AttachmentKind, InstrumentId, Money, Nanos, OrderId, Price, Qty, ReportSeq, Rules, SessionId};
+use exchange_messages::stops::{StopLoss, Trail};
+use exchange_messages::terms::{MassScope, OrderType, Side, Terms};
+use exchange_messages::{AttachmentKind, InstrumentId, Money, OrderId, Price, Qty};
+use wire::command::ResetTime;
+use wire::{Nanos, ReportSeq, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// Narrow corridors and short calls, rarely invalid ones.

@@ -5,18 +5,16 @@ use super::ledger::id_check;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::batch::{
+use exchange_messages::batch::{
     Action, ActionBody, AddKey, BatchWriter, CompactEvents, Describe, HistoryId, InOrder, Leg, Legs, Link,
     LinkState, NO_HIGHEST, NO_LOWEST, Operation, Partner, Rebook, RemoveKey, Reverses, SetBounds, SetStatus,
     ValueDate,
 };
-use wire::command::{AccountStatus, TransferLegs};
-use wire::extra::LedgerBatch;
-use wire::keys::ActsFor;
-use wire::{
-    AccountName, AnyCommand, AttachmentBuffer, AttachmentKind, ClOrdId, Command, Money, Nanos, Outbound,
-    Rules, SessionId,
-};
+use exchange_messages::command::{LedgerBatch, TransferLegs};
+use exchange_messages::keys::{ActsFor, KeyId};
+use exchange_messages::terms::AccountStatus;
+use exchange_messages::{AccountName, AttachmentKind, ClOrdId, Command, Money};
+use wire::{AttachmentBuffer, Nanos, Outbound, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// An operation that owns its bytes.
@@ -28,13 +26,13 @@ struct Draft {
 
 impl Draft {
     fn of<B: ActionBody>(body: &B) -> Self {
-        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attached: AttachmentBuffer::default() }
+        Self { kind: B::KIND, body: body.as_bytes().to_vec(), attached: AttachmentBuffer::default() }
     }
 
     /// The operation that asks for the same as a command.
     fn of_command(command: &OwnedCommand) -> Self {
         let encoded = command.encoded();
-        let AnyCommand::Base(command) = encoded.command() else { panic!("no request: {command:?}") };
+        let command = encoded.command();
         if let Command::TransferLegs(legs) = command {
             return Self::of_legs(legs, 0, 0);
         }

@@ -4,12 +4,15 @@ use super::generator::act;
 use super::markets::{with_fees, with_ticks};
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
-use wire::attachment::KeepPhases;
-use wire::command::{EndDay, NewOrder, OrderType, Phase, SetPhase, Side, Terms, TimeInForce};
-use wire::contracts::{Contract, ContractState, ReduceOnly};
-use wire::extra::{EndContract, ListContract, NextSlice, SettleContract};
-use wire::market::MinimumValue;
-use wire::{AttachmentKind, CurrencyId, InstrumentId, Money, Nanos, Price, Qty, Seq, Symbol};
+use exchange_messages::attachment::KeepPhases;
+use exchange_messages::command::{
+    EndContract, EndDay, ListContract, NewOrder, NextSlice, SetPhase, SettleContract,
+};
+use exchange_messages::contracts::{Contract, ContractState, ReduceOnly};
+use exchange_messages::market::MinimumValue;
+use exchange_messages::terms::{OrderType, Phase, Side, Terms, TimeInForce};
+use exchange_messages::{AttachmentKind, CurrencyId, InstrumentId, Money, Price, Qty, Symbol};
+use wire::{Nanos, Seq};
 
 const DAY: u64 = 86_400 * Nanos::SECOND.0;
 /// Symbols are few, so that listings meet those that are in use, reserved, and free again.

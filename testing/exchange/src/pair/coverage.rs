@@ -1,11 +1,12 @@
 //! Which commands, events and reasons a run has had, so that a test can require all of them.
 
 use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
+use exchange_messages::batch::{ActionKind, Operations};
+use exchange_messages::event::{CancelReason, Liquidity, RejectReason};
+use exchange_messages::terms::Side;
+use exchange_messages::{CommandKind, EventKind, ExchangeFrame};
 use std::collections::BTreeMap;
-use wire::batch::{ActionKind, Operations};
-use wire::command::Side;
-use wire::event::{CancelReason, Liquidity, RejectReason};
-use wire::{CommandKind, EventKind, ExtraCommandKind, Frame, Rules};
+use wire::{Frame, Rules};
 
 /// The count of each kind of event, reason and liquidity role.
 #[derive(Clone, Debug, Default)]
@@ -16,27 +17,12 @@ const COPY: &str = "copied";
 
 /// Rules 2 were active in a part of the run.
 const RULES_2: &str = "rules 2";
-/// Events that only they have.
-const SINCE_2: [EventKind; 3] =
-    [EventKind::SessionReset, EventKind::SessionNamed, EventKind::TradingDayBegan];
 
 /// Rules 3 were active in a part of the run.
 const RULES_3: &str = "rules 3";
-/// Events that only they have.
-const SINCE_3: [EventKind; 7] = [
-    EventKind::AccountOpened,
-    EventKind::MoneyTransferred,
-    EventKind::HoldResolved,
-    EventKind::LegPosted,
-    EventKind::TransferRejected,
-    EventKind::TransferRepeated,
-    EventKind::AccountStatusChanged,
-];
 
 /// Rules 4 were active in a part of the run.
 const RULES_4: &str = "rules 4";
-/// Events that only they have.
-const SINCE_4: [EventKind; 3] = [EventKind::MoneySent, EventKind::SentResolved, EventKind::LimitRaised];
 
 /// Rules 5 were active in a part of the run.
 const RULES_5: &str = "rules 5";
@@ -119,7 +105,7 @@ impl Coverage {
     /// Counts a command, unless it was refused as administration, and the operations of a batch that were executed.
     pub fn note_command(&mut self, frame: &Frame<'_>, events: &[SentEvent]) {
         if !events.iter().any(|event| matches!(event.body, OwnedEvent::AdministrationRefused(_))) {
-            self.add(format!("executed {}", frame.any_command().expect("it was executed").name()));
+            self.add(format!("executed {}", frame.command().expect("it was executed").kind().name()));
         }
         for operation in Operations::of(frame.attachments()).into_iter().flat_map(Operations::iter) {
             let is_turned_down = |event: &SentEvent| match event.body {
@@ -147,14 +133,13 @@ impl Coverage {
         }
     }
 
-    /// The kinds of commands and operations that `wire` has, and of which the run has executed none.
+    /// The kinds of commands and operations of which the run has executed none.
     pub fn missing_commands(&self) -> Vec<String> {
-        let base = CommandKind::ALL.iter().map(|kind| format!("executed {kind:?}"));
         // An audit note changes no state, so there is nothing to compare.
-        let extra = ExtraCommandKind::ALL.iter().filter(|kind| **kind != ExtraCommandKind::AuditNote);
-        let extra = extra.map(|kind| format!("executed {kind:?}"));
+        let kinds = CommandKind::ALL.iter().filter(|kind| **kind != CommandKind::AuditNote);
+        let kinds = kinds.map(|kind| format!("executed {kind:?}"));
         let operations = ActionKind::ALL.iter().map(|kind| format!("executed operation {kind:?}"));
-        base.chain(extra).chain(operations).filter(|what| self.count(what) == 0).collect()
+        kinds.chain(operations).filter(|what| self.count(what) == 0).collect()
     }
 
     pub fn note(&mut self, event: &OwnedEvent, is_copy: bool) {
@@ -268,13 +253,12 @@ impl Coverage {
         let mut missing = Vec::new();
         missing.extend(Some(COPY.to_owned()).filter(|what| !self.0.contains_key(what)));
         let rules_2 = self.0.contains_key(RULES_2);
-        let rules_3 = self.0.contains_key(RULES_3);
-        let kinds = EventKind::ALL.iter().filter(|kind| rules_2 || !SINCE_2.contains(kind));
-        let kinds = kinds.filter(|kind| rules_3 || !SINCE_3.contains(kind));
-        let rules_4 = self.0.contains_key(RULES_4);
-        let kinds = kinds.filter(|kind| rules_4 || !SINCE_4.contains(kind));
-        let rules_5 = self.0.contains_key(RULES_5);
-        let kinds = kinds.filter(|kind| rules_5 || **kind != EventKind::AccountMoved);
+        let newest = (2..)
+            .zip([RULES_2, RULES_3, RULES_4, RULES_5])
+            .filter(|(_, key)| self.0.contains_key(*key))
+            .last();
+        let newest = Rules(newest.map_or(1, |(version, _)| version));
+        let kinds = EventKind::ALL.iter().filter(|kind| kind.since() <= newest);
         let kinds = kinds.map(|kind| format!("{kind:?}"));
         let cancels = CANCELS.iter().map(|reason| format!("cancelled: {reason:?}"));
         let roles = [Liquidity::Maker, Liquidity::Taker, Liquidity::Auction];

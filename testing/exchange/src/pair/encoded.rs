@@ -1,7 +1,8 @@
 //! A command of any kind with any attachments, as a value that can be copied.
 
-use wire::batch::Operations;
-use wire::{AnyCommand, AttachmentKind, Attachments, MAX_FRAME_LEN};
+use exchange_messages::batch::Operations;
+use exchange_messages::{AttachmentKind, Command};
+use wire::{Attachments, MAX_FRAME_LEN};
 
 /// Enough for the body and the attachments of every generated command.
 const CAPACITY: usize = MAX_FRAME_LEN + 1_024;
@@ -36,8 +37,8 @@ impl Encoded {
         Attachments::read(&self.bytes[self.body_len..self.len]).expect("they were read before")
     }
 
-    pub fn command(&self) -> AnyCommand<'_> {
-        AnyCommand::read(self.kind, self.body()).expect("the tests write valid commands")
+    pub fn command(&self) -> Command<'_> {
+        Command::read(self.kind, self.body()).expect("the tests write valid commands")
     }
 }
 

@@ -6,13 +6,18 @@ use super::markets::WITH_BASE;
 use super::{Draw, OwnedCommand, Pair, Step};
 use crate::naive::Model;
 use crate::support::{CALENDAR, GATEWAY, INCARNATION, cl_ord_id};
+use exchange_messages::command::*;
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::{ChangeIdCheck, IdCheck};
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId, ParticipantId,
+    ParticipantName, Price, Qty, Symbol,
+};
 use wire::command::*;
-use wire::event::RejectReason;
-use wire::extension::{ChangeIdCheck, IdCheck};
+use wire::operators::OperatorAction;
 use wire::{
-    AccountId, Chain, ClOrdId, CompId, CurrencyCode, CurrencyId, Epoch, Incarnation, InstrumentId, Money,
-    Nanos, NodeId, OperatorName, OrderId, ParticipantId, ParticipantName, Price, Qty, ReasonText, ReportSeq,
-    Rules, Seq, SessionId, Symbol,
+    Chain, Epoch, Incarnation, Nanos, NodeId, OperatorName, ReasonText, ReportSeq, Rules, Seq, SessionId,
 };
 
 /// Generates commands that mostly make sense for the present state of the model.
@@ -186,7 +191,7 @@ impl Generator {
         }
         self.now = pair.venue.log.now.0 + 1;
         let (source, incarnation, command) = self.next(&pair.model, &mut draw);
-        if command.encoded().kind() == wire::ExtraCommandKind::ResetTime as u8 {
+        if command.encoded().kind() == exchange_messages::CommandKind::ResetTime as u8 {
             pair.venue.log.now.0 -= draw.of(&[30, 3_000, 2_000_000]).min(pair.venue.log.now.0 / 2);
         }
         Step { now: pair.venue.log.now, source, incarnation, command }
@@ -239,7 +244,9 @@ impl Generator {
             d
         };
         if let Some(after) = model.last_slice().filter(|_| d.fork().one_in(12)) {
-            return OwnedCommand::extra(&wire::extra::NextSlice { after: Seq(after.0 - d.below(4) / 3) });
+            return OwnedCommand::extra(&exchange_messages::command::NextSlice {
+                after: Seq(after.0 - d.below(4) / 3),
+            });
         }
         if self.latest >= Rules(4) && d.one_in(self.raise_share) {
             return raise_limit(model, d);

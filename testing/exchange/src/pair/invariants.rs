@@ -3,17 +3,16 @@
 use super::{ACCOUNTS, CURRENCIES, Pair, same};
 use crate::support::{OwnedEvent, SentEvent};
 use exchange::{EventSink, Exchange, Replica};
+use exchange_messages::contracts::ContractState;
+use exchange_messages::market::Balances;
+use exchange_messages::{AccountId, CurrencyId, EventData, ExchangeEvent, InstrumentId, Money};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::contracts::{ContractEvent, ContractState};
-use wire::market::Balances;
-use wire::{AccountId, CurrencyId, Event, EventData, InstrumentId, Money};
+use wire::Event;
 
 /// The account and instrument of an event that can change what an order or a position holds.
 fn subject_of(event: &Event<'_>) -> Option<(AccountId, InstrumentId)> {
-    if let Some(ContractEvent::PositionSettled(settled)) = event.contract() {
-        return Some((settled.account, settled.instrument));
-    }
-    let order = match event.data().ok()? {
+    let order = match event.stored().ok()? {
+        EventData::PositionSettled(body) => return Some((body.account, body.instrument)),
         EventData::Accepted(body) => body.order,
         EventData::Filled(body) => body.order,
         EventData::Cancelled(body) => body.order,
@@ -109,7 +108,12 @@ impl Pair {
                     attached.extend(self.currency_of(id).map(|currency| ((account, currency), balances)));
                 }
                 Some(_) => {}
-                None => is_all_about_contracts &= event.contract().is_some(),
+                None => {
+                    is_all_about_contracts &= matches!(
+                        event.stored(),
+                        Ok(EventData::ContractChanged(_) | EventData::PositionSettled(_))
+                    )
+                }
             }
         }
         let has_fill = events.iter().any(|event| matches!(event.body, OwnedEvent::Filled(_)));

@@ -3,11 +3,14 @@
 use super::generator::{act, logon};
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
-use wire::command::Verification;
-use wire::customers::{FIRST_CREATED, FixVersion, SessionLogin};
-use wire::extra::{CreateCustomer, CreateKey, OpenAccountFor, RevokeKey, SetSession, TrustSession};
-use wire::keys::{Agent, LogonToken, Scopes, TokenHash};
-use wire::{AccountId, CompId, Nanos, ParticipantName, SessionId};
+use exchange_messages::command::{
+    CreateCustomer, CreateKey, OpenAccountFor, RevokeKey, SetSession, TrustSession,
+};
+use exchange_messages::customers::{FIRST_CREATED, FixVersion, SessionLogin};
+use exchange_messages::keys::{Agent, KeyId, LogonToken, Scopes, TokenHash};
+use exchange_messages::terms::Verification;
+use exchange_messages::{AccountId, CompId, ParticipantName};
+use wire::{Nanos, SessionId};
 
 /// The token that most logons show, so sessions that an operator moves to one participant share it.
 const USUAL_TOKEN: TokenHash = TokenHash([1; 32]);

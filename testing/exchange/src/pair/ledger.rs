@@ -4,14 +4,14 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand, Pair, same};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::batch::{LedgerRights, MovementId, NamedAccount};
-use wire::command::*;
-use wire::extension::{Extended, LedgerIdCheck};
-use wire::extra::{RecallIds, SetLedgerRights};
-use wire::market::HouseFees;
-use wire::{
-    AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId, Rules, Seq, SessionId,
-};
+use exchange_messages::batch::{LedgerRights, MovementId, NamedAccount};
+use exchange_messages::command::*;
+use exchange_messages::command::{RecallIds, SetLedgerRights};
+use exchange_messages::extension::{Extended, LedgerIdCheck};
+use exchange_messages::market::HouseFees;
+use exchange_messages::terms::*;
+use exchange_messages::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::{Rules, Seq, SessionId};
 use zerocopy::IntoBytes;
 
 /// How many requests are remembered, to send them again.

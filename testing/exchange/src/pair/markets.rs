@@ -3,10 +3,10 @@
 use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
-use wire::command::{Algorithm, Bands, Checks, DefineInstrument, InstrumentTerms};
-use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{BaseAsset, Delisted, Fees, Lot, TickBand};
-use wire::{AttachmentKind, CurrencyId, InstrumentId, Price, Qty, Symbol};
+use exchange_messages::command::{DefineInstrument, SetFeeTier, SetMarket};
+use exchange_messages::market::{BaseAsset, Delisted, Fees, Lot, TickBand};
+use exchange_messages::terms::{Algorithm, Bands, Checks, InstrumentTerms};
+use exchange_messages::{AttachmentKind, CurrencyId, InstrumentId, Price, Qty, Symbol};
 use zerocopy::IntoBytes;
 
 /// The instruments with a base asset: USD for EUR, and fractions of EUR for USD.

@@ -27,11 +27,12 @@ pub use shrink::{Step, shortest};
 use crate::naive::{Fault, Market, Model};
 use crate::support::{Log, OwnedEvent, TestVenue};
 use exchange::Limits;
+use exchange_messages::market::HouseFees;
+use exchange_messages::terms::{Side, Transfer};
+use exchange_messages::{AccountId, CurrencyId, InstrumentId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use wire::command::{Side, Transfer};
-use wire::market::HouseFees;
-use wire::{AccountId, CurrencyId, Frame, Incarnation, InstrumentId, NodeId};
+use wire::{Frame, Incarnation, NodeId};
 
 /// The registry sizes that are compared. Numbers above them are used too, and refused.
 pub const INSTRUMENTS: u32 = 8;
@@ -174,8 +175,8 @@ impl Pair {
             return Err(format!("instrument {id} is not defined"));
         };
         same("last and reference price", id, &(known.last.0, known.reference.0), &(last, reference))?;
-        let without_reference = |mut terms: wire::command::InstrumentTerms| {
-            terms.bands.reference = wire::Price(0);
+        let without_reference = |mut terms: exchange_messages::terms::InstrumentTerms| {
+            terms.bands.reference = exchange_messages::Price(0);
             terms
         };
         same("terms", id, &without_reference(known.terms), &without_reference(terms))?;

@@ -3,11 +3,13 @@
 use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
-use wire::command::*;
-use wire::{
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Price, Qty,
-    Rules, SessionId, Symbol, TradeId,
+    Symbol, TradeId,
 };
+use wire::{Rules, SessionId};
 
 use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
 
@@ -40,7 +42,7 @@ impl Generator {
 
     pub(super) fn any_participant(&mut self, d: &mut Draw) -> ParticipantId {
         if self.latest >= Rules(6) && d.one_in(12) {
-            return ParticipantId(wire::customers::FIRST_CREATED + d.below(2) as u32);
+            return ParticipantId(exchange_messages::customers::FIRST_CREATED + d.below(2) as u32);
         }
         ParticipantId(d.weighed(&[(20, 1), (20, 2), (20, 3), (1, 0), (1, 4), (1, 99)]))
     }
@@ -166,8 +168,8 @@ impl Generator {
         }
         // Few ids, which movements of money use too, so that some commands are retries and some are not.
         let id = crate::support::cl_ord_id(&format!("m{}", self.asked / 400));
-        let same = MoveShares { account: wire::AccountId(2), qty: Qty(10), ..command };
-        OwnedCommand::from(same).with(&wire::batch::MovementId { id })
+        let same = MoveShares { account: exchange_messages::AccountId(2), qty: Qty(10), ..command };
+        OwnedCommand::from(same).with(&exchange_messages::batch::MovementId { id })
     }
 
     fn limits(&mut self, d: &mut Draw) -> OwnedCommand {

@@ -2,17 +2,17 @@
 
 use super::Encoded;
 use crate::support::Log;
-use wire::attachment::Attachment;
-use wire::command::*;
-use wire::event::RejectReason;
-use wire::extension::{
+use exchange_messages::command::*;
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::{
     ChangeIdCheck, Extended, GatewayRefusal, IdCheck, LedgerIdCheck, PossibleResend, Resent,
 };
-use wire::frame;
-use wire::keys::Agent;
+use exchange_messages::keys::Agent;
+use exchange_messages::{ClOrdId, Command, RefusalText};
+use wire::attachment::Attachment;
+use wire::command::*;
 use wire::{
-    AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, Command, CommandBody, ExtraCommand,
-    ExtraCommandBody, Incarnation, MAX_FRAME_LEN, NodeId, RefusalText, SessionId,
+    AttachmentBuffer, Attachments, CommandBody, Incarnation, MAX_FRAME_LEN, NodeId, SessionId, frame,
 };
 use zerocopy::IntoBytes;
 
@@ -60,15 +60,18 @@ macro_rules! owned_command {
 
         impl From<Command<'_>> for OwnedCommand {
             fn from(command: Command<'_>) -> Self {
-                match command { $(Command::$name(body) => Self::$name(*body),)* }
+                match command {
+                    $(Command::$name(body) => Self::$name(*body),)*
+                    other => Self::Encoded(Encoded::new(other.kind() as u8, other.body_bytes(), Attachments::NONE)),
+                }
             }
         }
 
         impl OwnedCommand {
             pub fn encoded(&self) -> Encoded {
                 match self {
-                    $(Self::$name(body) => Encoded::new(<$name>::KIND as u8, body.as_bytes(), Attachments::NONE),)*
-                    $(Self::$extended(body) => Encoded::new(<$extended>::KIND as u8, body.as_bytes(), Attachments::NONE),)*
+                    $(Self::$name(body) => Encoded::new(<$name>::KIND, body.as_bytes(), Attachments::NONE),)*
+                    $(Self::$extended(body) => Encoded::new(<$extended>::KIND, body.as_bytes(), Attachments::NONE),)*
                     Self::Encoded(encoded) => *encoded,
                 }
             }
@@ -87,9 +90,9 @@ owned_command! {
 }
 
 impl OwnedCommand {
-    /// A command of rules 6.
-    pub fn extra<B: ExtraCommandBody>(body: &B) -> Self {
-        Self::Encoded(Encoded::new(B::KIND as u8, body.as_bytes(), Attachments::NONE))
+    /// A command that has no variant of its own.
+    pub fn extra<B: CommandBody>(body: &B) -> Self {
+        Self::Encoded(Encoded::new(B::KIND, body.as_bytes(), Attachments::NONE))
     }
 
     /// The same command with one more attachment.
@@ -97,7 +100,7 @@ impl OwnedCommand {
         self.with_bytes(A::KIND, value.as_bytes())
     }
 
-    pub fn with_bytes(self, kind: AttachmentKind, value: &[u8]) -> Self {
+    pub fn with_bytes(self, kind: impl Into<u8>, value: &[u8]) -> Self {
         let (before, mut attached) = (self.encoded(), AttachmentBuffer::default());
         attached.set(before.attached());
         attached.add_bytes(kind, value);
@@ -125,7 +128,7 @@ impl OwnedCommand {
     fn unsequenced(&self, source: NodeId, incarnation: Incarnation) -> Vec<u8> {
         let (encoded, mut bytes) = (self.encoded(), [0; MAX_FRAME_LEN]);
         let length =
-            frame::write_any(&mut bytes, Log::origin(source, incarnation), encoded.kind(), encoded.body());
+            frame::write_body(&mut bytes, Log::origin(source, incarnation), encoded.kind(), encoded.body());
         let mut bytes = bytes[..length].to_vec();
         frame::attach(&mut bytes, encoded.attached());
         bytes
@@ -134,8 +137,7 @@ impl OwnedCommand {
     /// The session or key whose request this is, if an agent could send it.
     pub fn owner(&self) -> Option<SessionId> {
         let encoded = self.encoded();
-        let AnyCommand::Base(command) = encoded.command() else { return None };
-        match command {
+        match encoded.command() {
             Command::NewOrder(c) => Some(c.session),
             Command::CancelOrder(c) => Some(c.session),
             Command::ReplaceOrder(c) => Some(c.session),
@@ -156,8 +158,8 @@ impl OwnedCommand {
     pub fn sender(&self) -> Option<SessionId> {
         let encoded = self.encoded();
         match encoded.command() {
-            AnyCommand::Extra(ExtraCommand::MassQuote(c)) => Some(c.session),
-            AnyCommand::Extra(ExtraCommand::LedgerBatch(c)) => Some(c.session),
+            Command::MassQuote(c) => Some(c.session),
+            Command::LedgerBatch(c) => Some(c.session),
             _ => encoded.attached().value().map(|Agent(agent)| agent).or(self.owner()),
         }
     }

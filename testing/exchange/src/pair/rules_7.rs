@@ -2,12 +2,15 @@
 
 use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
-use wire::command::{RiskLimits, SelfTrade};
-use wire::customers::{CustomerTerms, FIRST_CREATED};
-use wire::extra::{Propose, SetCustomerLimits, SetCustomerTerms, SetMarket, WithdrawProposal};
-use wire::market::MinimumValue;
-use wire::operators::{Approval, FirstFree, KeepHalts, UnlessDebt};
-use wire::{InstrumentId, Money, Nanos, ParticipantId, Qty};
+use exchange_messages::command::{SetCustomerLimits, SetCustomerTerms, SetMarket};
+use exchange_messages::customers::{CustomerTerms, FIRST_CREATED};
+use exchange_messages::market::MinimumValue;
+use exchange_messages::operators::{FirstFree, KeepHalts, UnlessDebt};
+use exchange_messages::terms::{RiskLimits, SelfTrade};
+use exchange_messages::{InstrumentId, Money, ParticipantId, Qty};
+use wire::Nanos;
+use wire::command::{Propose, WithdrawProposal};
+use wire::operators::Approval;
 
 /// So few that proposals, approvals and withdrawals meet.
 const PROPOSALS: u64 = 12;

@@ -3,9 +3,11 @@
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::{self, cl_ord_id};
-use wire::command::*;
-use wire::event::OrderView;
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Price, Qty, Rules, SessionId};
+use exchange_messages::command::*;
+use exchange_messages::event::OrderView;
+use exchange_messages::terms::*;
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, Price, Qty};
+use wire::{Nanos, Rules, SessionId};
 
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};

@@ -6,20 +6,24 @@ mod venue;
 
 use app::Executor;
 use exchange::{EventSink, Exchange, Limits, Replica};
+use exchange_messages::command::{
+    CancelOrder, DefineInstrument, NewOrder, ReplaceOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+};
+use exchange_messages::event::{OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::terms::{InstrumentTerms, Side, Terms};
+use exchange_messages::{
+    AccountId, ClOrdId, ExchangeEvent, ExchangeRules, InstrumentId, OrderId, Price, Qty, Symbol,
+};
 pub use lines::lines;
 pub use owned_event::{OwnedEvent, OwnedExtension, SentEvent};
 pub use venue::*;
 use wire::attachment::Attachment;
-use wire::command::{
-    CancelOrder, DefineInstrument, InstrumentTerms, NewOrder, ReplaceOrder, ResetSeqNums, RulesVersion,
-    SequenceNumberRequest, SessionLogon, Side, Terms,
-};
-use wire::event::{self, OrderStatus, PublishingEngine, RejectReason, ResponseTo};
+use wire::command::RulesVersion;
+use wire::event::PublishingEngine;
 use wire::frame::{self, Origin};
 use wire::{
-    AccountId, AttachmentBuffer, Attachments, ClOrdId, CommandBody, Epoch, Event, Frame, Incarnation,
-    InstrumentId, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, Price, Qty, Rules, SessionId, SourceSeq,
-    Symbol,
+    AttachmentBuffer, Attachments, CommandBody, Epoch, Event, Frame, Incarnation, MAX_FRAME_LEN, Nanos,
+    NodeId, Position, Rules, SessionId, SourceSeq, event,
 };
 
 pub const GATEWAY: NodeId = NodeId(10);

@@ -1,51 +1,40 @@
 //! Events as owned values.
 
-use wire::attachment::EndOfSlice;
-use wire::contracts::{self, Contract, ContractEvent, PositionChange, PositionShrank};
+use exchange_messages::attachment::EndOfSlice;
+use exchange_messages::contracts::{Contract, PositionChange, PositionShrank};
+use exchange_messages::extension::{EndedOrder, ExecutionChange, OrderState};
+use exchange_messages::{AccountName, EventData, EventExtension, ExchangeEvent, RefusalText};
 use wire::event::{self, EventMetadata};
-use wire::extension::{EndedOrder, ExecutionChange, OrderState};
-use wire::{
-    AccountName, Event, EventData, EventExtension, FrameError, MAX_FRAME_LEN, Outbound, RefusalText,
-    ReportSeq, SessionId,
-};
+use wire::{Event, FrameError, MAX_FRAME_LEN, Outbound, ReportSeq, SessionId};
 
 macro_rules! owned_event {
-    ($($name:ident)*; $($contract:ident)*) => {
+    ($($name:ident)*) => {
         /// The body of an event as an owned value.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum OwnedEvent { $($name(event::$name),)* $($contract(contracts::$contract),)* }
+        pub enum OwnedEvent { $($name(exchange_messages::event::$name),)* }
 
         impl From<EventData<'_>> for OwnedEvent {
             fn from(data: EventData<'_>) -> Self {
-                match data { $(EventData::$name(body) => Self::$name(*body),)* }
+                match data { $(EventData::$name(body) => Self::$name(*body),)*
+ decoded => panic!("{decoded:?} is not in its stored form"), }
             }
         }
 
-        $(impl From<event::$name> for OwnedEvent {
-            fn from(body: event::$name) -> Self {
+        $(impl From<exchange_messages::event::$name> for OwnedEvent {
+            fn from(body: exchange_messages::event::$name) -> Self {
                 Self::$name(body)
-            }
-        })*
-
-        $(impl From<contracts::$contract> for OwnedEvent {
-            fn from(body: contracts::$contract) -> Self {
-                Self::$contract(body)
             }
         })*
 
         impl OwnedEvent {
             pub fn of(event: &Event<'_>) -> Result<Self, FrameError> {
-                match event.contract() {
-                    $(Some(ContractEvent::$contract(body)) => Ok(Self::$contract(*body)),)*
-                    _ => event.data().map(Self::from),
-                }
+                event.stored().map(Self::from)
             }
 
             /// Encodes it as an event without a sender, and returns the length.
             pub fn write(&self, to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
                 match self {
                     $(Self::$name(body) => event::write(to, metadata, body),)*
-                    $(Self::$contract(body) => contracts::write_event(to, metadata, body),)*
                 }
             }
 
@@ -53,7 +42,6 @@ macro_rules! owned_event {
             pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$name(_) => stringify!($name),)*
-                    $(Self::$contract(_) => stringify!($contract),)*
                 }
             }
         }
@@ -68,7 +56,7 @@ owned_event! {
     VerificationChanged PermissionChanged DropCopyChanged MassCancelledFor DayEnded AuctionUncrossed
     SessionReset SessionNamed TradingDayBegan
     AccountOpened MoneyTransferred HoldResolved LegPosted TransferRejected TransferRepeated AccountStatusChanged
-    MoneySent SentResolved LimitRaised AccountMoved;
+    MoneySent SentResolved LimitRaised AccountMoved
     ContractChanged PositionSettled
 }
 
@@ -95,7 +83,17 @@ impl OwnedExtension {
             .or_else(|| attached.value().map(Self::Contract))
             .or_else(|| attached.value().map(Self::Position))
             .or_else(|| attached.value().map(|PositionShrank(_)| Self::PositionShrank))
-            .or_else(|| event.contract().and(attached.value()).map(|EndOfSlice(_)| Self::EndOfSlice))
+            .or_else(|| {
+                attached
+                    .value()
+                    .filter(|_| {
+                        matches!(
+                            event.stored(),
+                            Ok(EventData::ContractChanged(_) | EventData::PositionSettled(_))
+                        )
+                    })
+                    .map(|EndOfSlice(_)| Self::EndOfSlice)
+            })
     }
 }
 

@@ -1,11 +1,14 @@
 //! A test venue with accounts, participants and an instrument of any kind, and commands of its operators.
 
 use super::{ACME, ALICE, BOB, LIMITS, SentEvent, TestVenue, define, lines, logon};
-use wire::command::*;
-use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OperatorName,
-    ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules, SessionId, TradeId,
+use exchange_messages::command::*;
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId,
+    ParticipantName, Price, Qty, TradeId,
 };
+use wire::operators::OperatorAction;
+use wire::{OperatorName, ReasonText, Rules, SessionId};
 
 /// A third session, of Alice's participant.
 pub const CAROL: SessionId = SessionId(3);

@@ -6,9 +6,9 @@ use anyhow::{Context, bail, ensure};
 use client::sbe::session::{Logon, ReferenceDataRequest};
 use client::sbe::{self, GatewayMessage, Message};
 use client::{CancelOrder, ExecutionKind, NewOrder, OrderTerms};
+use exchange_messages::terms::{Side, TimeInForce};
+use exchange_messages::{AccountId, OrderId, Price, Qty};
 use launcher::Instrument;
-use wire::terms::{Side, TimeInForce};
-use wire::{AccountId, OrderId, Price, Qty};
 
 /// The message number of request 0. The Logon and the request for reference data come before it.
 const FIRST_REQUEST: u64 = 3;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::report::Report;
+use exchange_messages::terms::{OrderType, TimeInForce};
 use proptest::prelude::*;
-use wire::command::{OrderType, TimeInForce};
 
 fn instrument() -> Instrument {
     Instrument { symbol: "A".into(), price_decimals: 2, tick: 1, qty_decimals: 0, lot: 1, start_price: None }

@@ -12,18 +12,20 @@ use client::{
     MassQuote, NewOrder, Operation, OperationResult, OrderTerms, Outcome, Output, Quote, Report, Session,
 };
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::event::compact::CompactTransfers;
+use exchange_messages::event::{MoneyTransferred, OrderStatus, RejectReason};
+use exchange_messages::keys::KeyId;
+use exchange_messages::terms::Side;
+use exchange_messages::{
+    ClOrdId, CurrencyId, EventData, ExchangeEvent, InstrumentId, Money, OrderId, Price, Qty,
+};
 use simulator::history::{Verdict, broken};
 use simulator::plan::Plan;
 use simulator::random::Random;
 use simulator::trace;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use wire::event::compact::CompactTransfers;
-use wire::event::{MoneyTransferred, OrderStatus, RejectReason};
-use wire::terms::Side;
-use wire::{
-    ClOrdId, CurrencyId, Event, EventData, InstrumentId, Money, Nanos, OrderId, Price, Qty, SessionId,
-};
+use wire::{Event, Nanos, SessionId};
 
 /// Its CompID.
 pub(crate) const COMP_ID: &str = "BINARY";

@@ -4,14 +4,15 @@
 use super::{ClientAction, Connection, local_time, new_session};
 use crate::HistoryChecker;
 use crate::reports::ReportHistory as _;
+use exchange_messages::quotes::{QuoteAnswer, QuoteStatus};
+use exchange_messages::{AttachmentKind, EventData, ExchangeEvent, InstrumentId};
 use fix::{DisconnectReason, FieldTable, MemoryOutbox, Message, Output, Scan, Session, tags};
 use simulator::history::{Verdict, Violation, broken};
 use simulator::plan::Plan;
 use simulator::random::Random;
 use simulator::trace;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use wire::quotes::{QuoteAnswer, QuoteStatus};
-use wire::{AttachmentKind, Event, EventData, InstrumentId, Nanos, SessionId};
+use wire::{Event, Nanos, SessionId};
 
 /// The numbers of their sessions, participants and accounts. The first one answers a ResendRequest with a gap fill, and the second
 /// one with its messages.

@@ -9,10 +9,13 @@ use cluster::AdminCommand;
 use cluster::planted::is_poison;
 use exchange::{Exchange, Limits};
 use exchange_frontend::{ExchangeFrontend, SessionsConfig};
+use exchange_messages::command::MoveMoney;
+use exchange_messages::terms::Transfer;
+use exchange_messages::{AccountId, Command, CurrencyId, ExchangeEvent, ExchangeFrame, Money};
 use node::{Configuration, NodeEntry};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use wire::command::{MoveMoney, OperatorAction, Transfer};
-use wire::{AccountId, Command, CurrencyId, Event, Frame, Money};
+use wire::operators::OperatorAction;
+use wire::{Event, Frame};
 
 impl Workload for Clients {
     type Machine = Exchange;
@@ -76,26 +79,36 @@ impl Workload for Clients {
     }
 
     fn record_command(record: &mut Record, frame: &Frame<'_>) {
+        if matches!(frame.command(), Ok(Command::SetPhase(_))) && { frame.header().source } != wire::OPERATORS
+        {
+            simulator::trace::count("step of the calendar");
+        }
         record.handle_command(frame);
     }
 
     fn trades_or_pays(event: &Event<'_>) -> bool {
-        use wire::EventKind::{Accepted, Filled, LegPosted, MoneyTransferred, Replaced};
+        use exchange_messages::EventKind::{Accepted, Filled, LegPosted, MoneyTransferred, Replaced};
         let kinds = [Accepted, Filled, LegPosted, MoneyTransferred, Replaced].map(|kind| kind as u8);
-        kinds.contains(&event.header().kind) || event.header().kind == wire::event::compact::KIND
+        kinds.contains(&event.header().kind) || event.header().kind == exchange_messages::event::compact::KIND
     }
 
     fn record_event(record: &mut Record, event: &Event<'_>) -> Verdict {
         let attached = event.attachments();
         contracts::count(event);
-        match event.data() {
-            Ok(_) if attached.value::<wire::attachment::EndOfSlice>().is_some() => {
+        match event.stored() {
+            Ok(
+                exchange_messages::EventData::ContractChanged(_)
+                | exchange_messages::EventData::PositionSettled(_),
+            ) => {}
+            Ok(_) if attached.value::<exchange_messages::attachment::EndOfSlice>().is_some() => {
                 simulator::trace::count("mass cancel sliced");
             }
-            Ok(wire::EventData::Replaced(body)) if body.is_trigger() => {
+            Ok(exchange_messages::EventData::Replaced(body)) if body.is_trigger() => {
                 simulator::trace::count("stop-loss triggered");
             }
-            Ok(wire::EventData::Triggered(_)) if attached.value::<wire::stops::Trail>().is_some() => {
+            Ok(exchange_messages::EventData::Triggered(_))
+                if attached.value::<exchange_messages::stops::Trail>().is_some() =>
+            {
                 simulator::trace::count("trailing stop triggered");
             }
             _ => {}

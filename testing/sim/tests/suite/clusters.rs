@@ -2,6 +2,8 @@
 //! lost, and none is credited twice. The clusters are not linked; `services/coordinator` simulates the fence.
 
 use coordinator::{Action, Answer, ClusterId, Coordinator, Event, Request};
+use exchange_messages::event::{EventData, RejectReason};
+use exchange_messages::{AccountName, ClOrdId, CurrencyCode, ExchangeEvent};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use sim::clients::LedgerAnswer;
@@ -9,8 +11,7 @@ use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
 use simulator::plan::Plan;
 use std::collections::BTreeMap;
 use transit::{Amount, Entry, Listed, Listing, PartnerListing, Remittance, Step, StepResult};
-use wire::event::{EventData, RejectReason};
-use wire::{AccountName, Attachments, ClOrdId, CurrencyCode, Nanos};
+use wire::{Attachments, Nanos};
 use zerocopy::TryFromBytes;
 
 const NAMES: [&str; 2] = ["london", "paris"];
@@ -118,7 +119,7 @@ impl Cluster {
                 EventData::SentResolved(body) => {
                     let id = { body.sent }.to_string();
                     self.open.retain(|_, (_, open)| *open != id);
-                    let is_posted = body.action == wire::terms::HoldAction::Post;
+                    let is_posted = body.action == exchange_messages::terms::HoldAction::Post;
                     assert_eq!(self.ended.insert(id, is_posted), None, "it ends once");
                 }
                 _ => {}
@@ -249,7 +250,7 @@ impl World {
             if !self.clusters[at].may_go_below_zero && self.now.0.is_multiple_of(20 * STEP.0) {
                 let cluster = &mut self.clusters[at];
                 let account = cluster.accounts.iter().find(|(_, name)| **name == other(at).to_string());
-                if let Some(account) = account.map(|(account, _)| wire::AccountId(*account)) {
+                if let Some(account) = account.map(|(account, _)| exchange_messages::AccountId(*account)) {
                     cluster.simulation.allow_overdraft(account);
                 }
             }

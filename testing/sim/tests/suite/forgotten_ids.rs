@@ -2,13 +2,14 @@
 
 use crate::disk::Disk;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::event::{EventData, RejectReason};
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
 use simulator::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::event::{EventData, RejectReason};
 use wire::{Event, Nanos};
 
 const REMEMBERED: u32 = 128;

@@ -4,7 +4,7 @@
 use crate::disk::StoredLog;
 use std::collections::BTreeMap;
 use wire::command::{EpochStart, MAX_LOGGERS};
-use wire::{Ack, Command, Epoch, Frame, Incarnation, NodeId, Seq};
+use wire::{Ack, ClusterCommand, Epoch, Frame, Incarnation, NodeId, Seq};
 
 /// The acknowledgements of one epoch.
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ impl CommitChecker {
             let frames = log.written().iter().rev().filter_map(|bytes| Frame::read(bytes).ok());
             let own = frames.take_while(|frame| frame.position().epoch >= epoch);
             for frame in own {
-                if let Ok(Command::EpochStart(start)) = frame.command() {
+                if let Ok(ClusterCommand::EpochStart(start)) = frame.cluster_command() {
                     (epoch_votes.voters, epoch_votes.start) = (voters_of(start), frame.position().seq);
                 }
             }

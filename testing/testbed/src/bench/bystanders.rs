@@ -5,9 +5,10 @@ use crate::load::lean::{Outcome, polite};
 use anyhow::{Context, ensure};
 use cluster::{AdminCommand, Instruction, Message, OperatorRequest, SignedInstruction};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::command::SetPhase;
+use exchange_messages::terms::Phase;
 use node::{Configuration, Shutdown};
 use watch::monitor::ClusterMonitor;
-use wire::command::{Phase, SetPhase};
 use wire::operators::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText};
 

@@ -3,14 +3,15 @@
 
 use anyhow::{Context, anyhow};
 use client::{CancelOrder, Client, Config, Connector, Gateways, Stream};
+use exchange_messages::terms::Side;
+use exchange_messages::{InstrumentId, OrderId};
 use node::{Clock, Shutdown};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::terms::Side;
-use wire::{InstrumentId, Nanos, OrderId, SessionId};
+use wire::{Nanos, SessionId};
 
 /// The time between an answer and the next request.
 const PAUSE: Duration = Duration::from_millis(1);

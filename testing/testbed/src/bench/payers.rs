@@ -3,6 +3,7 @@
 use super::machine::{thread_times, written_bytes};
 use anyhow::{Context, bail, ensure};
 use client::{Client, Config, Error, Gateways, Operation, OperationResult, Outcome, RejectCode};
+use exchange_messages::{CurrencyId, Money};
 use futures_util::future::try_join_all;
 use hdrhistogram::Histogram;
 use launcher::LocalCluster;
@@ -16,7 +17,7 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use wire::{CurrencyId, Money, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 /// How long the exchange may take for an answer.
 const PATIENCE: Duration = Duration::from_secs(60);

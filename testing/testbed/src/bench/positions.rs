@@ -5,14 +5,15 @@ use client::{
     AccountRequest, Answer, Client, Config, Error, Gateways, NewOrder, Operation, OrderTerms, Outcome,
     RejectCode, Report, Settlement,
 };
+use exchange_messages::terms::Side;
+use exchange_messages::{AccountId, CurrencyId, Money, Price};
 use futures_util::future::try_join_all;
 use launcher::LocalCluster;
 use std::collections::BTreeSet;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use wire::terms::Side;
-use wire::{AccountId, CurrencyId, Money, Nanos, Price};
+use wire::Nanos;
 
 /// The symbol of the contract.
 pub const SYMBOL: &str = "RAIN";

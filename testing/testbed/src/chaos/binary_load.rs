@@ -8,12 +8,13 @@ use client::{
     RejectCode,
 };
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::Side;
+use exchange_messages::{CurrencyId, Money};
 use node::{Configuration, Shutdown};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::event::RejectReason;
-use wire::terms::Side;
-use wire::{CurrencyId, Money, Nanos};
+use wire::Nanos;
 
 const TRANSFERS_AT_ONCE: usize = 8;
 const PAUSE: Duration = Duration::from_millis(5);

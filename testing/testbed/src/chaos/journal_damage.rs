@@ -157,10 +157,11 @@ fn write_watermark(journal: &Path, number: u64) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use exchange_messages::event::GatewayOpened;
     use journal::{Journal, Options, Stream};
     use rand::SeedableRng;
-    use wire::event::{self, EventMetadata, GatewayOpened};
-    use wire::{Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, SessionId};
+    use wire::event::EventMetadata;
+    use wire::{Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, SessionId, event};
 
     fn event(number: u64) -> Vec<u8> {
         let address = EventMetadata {

@@ -4,13 +4,13 @@ use super::coordinators::TOKEN;
 use super::{PATIENCE, STARTING_CENTS, Wallets, account_name, dollars};
 use crate::clients::web::{HttpConnection, HttpResponse};
 use anyhow::{Context, bail, ensure};
+use exchange_messages::AccountName;
 use launcher::token_of;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use wire::AccountName;
 
 /// Decimals of a cluster's currency, as [`launcher::LocalPlan`] defines it.
 pub(super) const DECIMALS: u8 = 6;

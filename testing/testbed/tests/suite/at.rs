@@ -6,6 +6,7 @@ use crate::support::Cluster;
 use crate::support::PATIENCE;
 use cluster::Role;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::calendar::Date;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::LocalPlan;
 use node::{Configuration, Shutdown};
@@ -13,7 +14,6 @@ use serde_json::Value;
 use std::ops::ControlFlow;
 use std::process::Command;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use wire::calendar::Date;
 use wire::{Frame, Nanos};
 
 fn output(arguments: &[&str]) -> Vec<u8> {

@@ -5,12 +5,12 @@ use crate::support::wallet::{self, TREASURY};
 use crate::support::{Cluster, binaries};
 use crate::tls::Authority;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::batch::Operations;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use serde_json::json;
 use std::ops::ControlFlow;
-use wire::batch::Operations;
 use wire::{Frame, Nanos};
 
 /// What the command prints, also if it fails.

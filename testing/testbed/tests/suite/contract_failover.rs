@@ -1,12 +1,13 @@
 //! A settlement of many slices continues on another host when the leading host is killed.
 
 use crate::support::Cluster;
+use exchange_messages::Money;
 use launcher::{LocalPlan, Shape};
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
 use testbed::bench::positions::{Holders, SYMBOL};
 use testing::wait;
-use wire::{Money, Nanos};
+use wire::Nanos;
 
 /// With four positions in a slice and a pause of 2 ms after each, the settlement lasts at least 0.3 s on any machine.
 /// The assertions hold wherever the kill falls.

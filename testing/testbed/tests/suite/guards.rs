@@ -51,7 +51,7 @@ fn where_money_needs_two_operators_so_does_every_way_to_it_but_a_sign_up() {
     let reader = instruct(&cleo, "keys", json!({ "participant": 1, "scopes": ["read"] }));
     assert_eq!(instruct(&cleo, "keys/revoke", json!({ "key": reader.text("key") })).status, 200);
     let created = instruct(&service, "participants", json!({ "account": "users:4", "scopes": ["withdraw"] }));
-    let keys = wire::keys::Scopes::NAMED.map(|(scope, _)| {
+    let keys = exchange_messages::keys::Scopes::NAMED.map(|(scope, _)| {
         let body = json!({ "account": format!("users:{scope}"), "scopes": [scope] });
         (scope, instruct(&service, "participants", body).text("secret").to_owned())
     });

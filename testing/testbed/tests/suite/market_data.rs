@@ -9,6 +9,7 @@ use crate::support::market::{FeedKind, FeedListener, fetch_state};
 use bus::mold::Packet;
 use bus::{DatagramSocket, SocketOptions};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::terms::Side;
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, NodeEntry, Shutdown};
@@ -19,7 +20,6 @@ use std::process::{Child, Command, Stdio};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
 use testing::skip::{needs, skip};
 use wire::Event;
-use wire::terms::Side;
 
 /// All orders and trades from the events of the cluster's loggers.
 struct Truth {

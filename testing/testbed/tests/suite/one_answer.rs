@@ -5,6 +5,8 @@ use crate::support::Cluster;
 use crate::support::client::{Client as FixClient, value};
 use crate::support::wallet::{TREASURY, WalletKey, start};
 use client::{Client, Config, Gateways, LedgerResult, Leg, Operation, OperationKind, Outcome};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{CurrencyId, Money};
 use launcher::{LocalPlan, Shape};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -12,8 +14,6 @@ use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use testing::wait;
-use wire::event::RejectReason;
-use wire::{CurrencyId, Money};
 
 const REMEMBERED_IDS: usize = 1_024;
 const DOLLAR: i128 = 1_000_000;

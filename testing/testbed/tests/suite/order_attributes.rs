@@ -10,6 +10,8 @@ use client::{
     Answer, AttributeValue, AttributedOrder, AttributedReplace, Client, Config, Gateways, OrderTerms, Party,
     attributes,
 };
+use exchange_messages::terms::{OrderType, PostOnly, Side, Terms, TimeInForce};
+use exchange_messages::{InstrumentId, OrderId, Price, Qty};
 use launcher::{LocalPlan, Shape};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -19,8 +21,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use testing::wait;
-use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce};
-use wire::{InstrumentId, OrderId, Price, Qty, SessionId};
+use wire::SessionId;
 
 const CASES: usize = 40;
 /// The last price, in dollars.

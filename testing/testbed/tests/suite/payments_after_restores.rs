@@ -35,7 +35,7 @@ fn a_pay_out_that_the_restored_cluster_has_lost_is_booked_again_and_not_paid_twi
     // The cluster is still closed. It takes the repair, but not a transfer that is only labelled as one.
     let forged = json!({
         "transaction_id": "forged", "from_account": "bob", "to_account": "alice", "amount": "1.00", "currency": "USD",
-        "code": wire::batch::PAYMENT_CODE, "value_date": 1_700_000_000_000_u64,
+        "code": exchange_messages::batch::PAYMENT_CODE, "value_date": 1_700_000_000_000_u64,
     });
     let refused = market.wallets[0].request("POST", "/v1/wallet/balance_transfer", None, &forged.to_string());
     assert!(

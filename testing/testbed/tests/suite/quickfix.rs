@@ -4,6 +4,7 @@
 use crate::support;
 use crate::support::Cluster;
 use crate::support::client::Client;
+use exchange_messages::EventKind;
 use launcher::LocalPlan;
 use node::Shutdown;
 use serde_json::Value;
@@ -11,7 +12,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use testing::skip::{has, needs};
-use wire::{Event, EventKind, SessionId};
+use wire::{Event, SessionId};
 
 /// The longest allowed silence of the exchange, in seconds. It is below two heartbeat intervals, the time that a client waits for a
 /// missing message.

@@ -5,6 +5,7 @@ use crate::support::{Cluster, binaries};
 use crate::web_api::{Exchange, buy, code, exchange, order_id};
 use cluster::Role;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::{EventData, ExchangeEvent};
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::Configuration;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
 use testing::wait;
-use wire::{Event, EventData};
+use wire::Event;
 
 const HIGH_RATES: &str = "[web]\nmax_rate = 100000\nmax_key_rate = 100000\n";
 

@@ -1,8 +1,9 @@
 //! Compact events say what the events of the same batch say without them.
 
 use super::*;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::keys::Scopes;
 use wire::Event;
-use wire::keys::Scopes;
 
 impl Books {
     pub(super) fn send_for_compact_events(
@@ -24,7 +25,7 @@ impl Books {
             let read = Event::read_verified(bytes).unwrap().try_for_each_part(|part| {
                 let (header, rest) = (part.header(), &part.bytes()[wire::event::EVENT_HEADER_LEN..]);
                 contents.push((header.session, header.recipient(), header.kind, rest.to_vec()));
-                part.data().map(|_| ())
+                part.stored().map(|_| ())
             });
             read.unwrap();
         }

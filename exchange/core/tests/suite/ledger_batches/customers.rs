@@ -3,24 +3,25 @@
 use super::keys::{WEB, for_key};
 use super::{Books, Op, forwarded, hold, open};
 use exchange::Limits;
+use exchange_messages::batch::{AddKey, LedgerRights, Open, RemoveKey};
+use exchange_messages::command::{
+    CreateCustomer, MoveShares, NewOrder, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, VoidHold,
+};
+use exchange_messages::customers::{CustomerTerms, FIRST_CREATED};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::{Agent, Scopes, TokenHash};
+use exchange_messages::market::MinimumValue;
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{
+    AccountStatus, Overdraft, Phase, RiskLimits, SelfTrade, Side, Transfer, Verification,
+};
+use exchange_messages::{AccountId, AccountName, ClOrdId, InstrumentId, Money, ParticipantId, Qty};
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, EUR, LIMITS, OwnedEvent, account_name, act, cancel, cl_ord_id, funds, lines,
     order, venue_under,
 };
-use wire::batch::{AddKey, LedgerRights, Open, RemoveKey};
-use wire::command::{
-    AccountStatus, MoveShares, NewOrder, Overdraft, Phase, RiskLimits, RulesVersion, SelfTrade, Side,
-    Transfer, Verification,
-};
-use wire::customers::{CustomerTerms, FIRST_CREATED};
-use wire::event::RejectReason;
-use wire::extra::{CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, VoidHold};
-use wire::keys::{Agent, Scopes, TokenHash};
-use wire::market::MinimumValue;
-use wire::{
-    AccountId, AccountName, AttachmentBuffer, Attachments, ClOrdId, InstrumentId, Money, Nanos,
-    ParticipantId, Qty, Rules, SessionId,
-};
+use wire::command::RulesVersion;
+use wire::{AttachmentBuffer, Attachments, Nanos, Rules, SessionId};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Customer {

@@ -2,21 +2,19 @@
 
 use super::{Books, Op, chain, end, hold, open, pay, status};
 use exchange::Exchange;
+use exchange_messages::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
+use exchange_messages::batch::RefusalDetail;
+use exchange_messages::command::{AssignSession, CreateKey, NewOrder, RevokeKey, SetTrading, TrustSession};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::{ActsFor, Agent, KeyId, LogonToken, Scopes, TokenHash};
+use exchange_messages::terms::{AccountStatus, HoldAction, MassScope, Side, Trading, Transfer};
+use exchange_messages::{OrderId, ParticipantId};
 use test_exchange::support::{
     ALICE, BANK, BOB, CAROL, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, SAVINGS, SentEvent, VAULT,
     accepted, act, book, cancel, for_account, lines, logon, mass_cancel, mass_status, order, reason,
 };
-use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
-use wire::batch::RefusalDetail;
-use wire::command::{
-    AccountStatus, AssignSession, HoldAction, MassScope, NewOrder, SetTrading, Side, Tick, Trading, Transfer,
-};
-use wire::event::RejectReason;
-use wire::extra::{CreateKey, RevokeKey, TrustSession};
-use wire::keys::{ActsFor, Agent, LogonToken, Scopes, TokenHash};
-use wire::{
-    AttachmentBuffer, Attachments, ExtraCommandBody, Frame, Nanos, OrderId, ParticipantId, SessionId,
-};
+use wire::command::Tick;
+use wire::{AttachmentBuffer, Attachments, CommandBody, Frame, Nanos, SessionId};
 
 /// A web node. It has no participant.
 pub(super) const WEB: SessionId = SessionId(4);
@@ -47,7 +45,7 @@ impl Books {
         self.log_on(WEB, "web");
     }
 
-    fn operate<B: ExtraCommandBody>(&mut self, body: &B) -> Vec<SentEvent> {
+    fn operate<B: CommandBody>(&mut self, body: &B) -> Vec<SentEvent> {
         let frame = self.stamp(body, Attachments::NONE);
         self.0.apply(&frame)
     }

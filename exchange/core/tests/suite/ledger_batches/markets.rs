@@ -2,6 +2,21 @@
 
 use super::{Books, USD, bounds, end, hold, open, pay, split};
 use exchange::{Exchange, Limits};
+use exchange_messages::batch::{Custodian, LedgerRights, NO_HIGHEST};
+use exchange_messages::command::{
+    CancelOrder, CreateCustomer, DefineCurrency, DefineInstrument, MoveMoney, NewOrder, SetFeeTier,
+    SetMarket, SetPhase,
+};
+use exchange_messages::customers::FIRST_CREATED;
+use exchange_messages::keys::{Scopes, TokenHash};
+use exchange_messages::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, TickBand};
+use exchange_messages::terms::{
+    AccountStatus, Checks, HoldAction, InstrumentTerms, OrderType, Overdraft, Phase, Side, TimeInForce,
+    Transfer, Verification,
+};
+use exchange_messages::{
+    AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty,
+};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -9,19 +24,7 @@ use test_exchange::support::{
     ALICE, BANK, BOB, EUR, HOUSE, LIMITS, OwnedEvent, SentEvent, account_name, act, cancel, define, lines,
     order, replace, replace_with_terms, with_terms,
 };
-use wire::batch::{Custodian, LedgerRights, NO_HIGHEST};
-use wire::command::{
-    AccountStatus, CancelOrder, Checks, DefineCurrency, DefineInstrument, HoldAction, InstrumentTerms,
-    MoveMoney, NewOrder, OrderType, Overdraft, Phase, SetPhase, Side, TimeInForce, Transfer, Verification,
-};
-use wire::customers::FIRST_CREATED;
-use wire::extra::{CreateCustomer, SetFeeTier, SetMarket};
-use wire::keys::{Scopes, TokenHash};
-use wire::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, TickBand};
-use wire::{
-    AttachmentBuffer, AttachmentKind, Attachments, CurrencyCode, CurrencyId, ExtraCommandBody, InstrumentId,
-    Money, Nanos, ParticipantId, Price, Qty, SessionId,
-};
+use wire::{AttachmentBuffer, Attachments, CommandBody, Nanos, SessionId};
 use zerocopy::IntoBytes;
 
 /// It has 8 decimals.
@@ -87,11 +90,7 @@ impl Books {
         books
     }
 
-    pub(super) fn instruct<B: ExtraCommandBody>(
-        &mut self,
-        body: &B,
-        attached: Attachments<'_>,
-    ) -> Vec<SentEvent> {
+    pub(super) fn instruct<B: CommandBody>(&mut self, body: &B, attached: Attachments<'_>) -> Vec<SentEvent> {
         let frame = self.stamp(body, attached);
         let events = self.0.apply(&frame);
         self.0.audit();

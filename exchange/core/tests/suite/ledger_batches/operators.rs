@@ -1,14 +1,14 @@
 //! Proposals, and the numbers that the engine chooses (docs/guides/administration.md).
 
 use super::Books;
+use exchange_messages::command::{DefineCurrency, MoveMoney, RaiseLimit};
+use exchange_messages::operators::{Echo, FirstFree};
+use exchange_messages::terms::{EngineLimit, Transfer};
+use exchange_messages::{CommandKind, CurrencyCode, CurrencyId, InstrumentId, Money};
 use test_exchange::support::{EUR, INCARNATION, LIMITS, OwnedEvent, SAVINGS, TestVenue, act, define, lines};
-use wire::command::{DefineCurrency, EngineLimit, MoveMoney, OperatorAction, RaiseLimit, Transfer};
-use wire::extra::{Propose, WithdrawProposal};
-use wire::operators::{Approval, Echo, FirstFree};
-use wire::{
-    AttachmentBuffer, Attachments, CommandKind, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos,
-    OPERATORS, OperatorName,
-};
+use wire::command::{Propose, WithdrawProposal};
+use wire::operators::{Approval, OperatorAction};
+use wire::{AttachmentBuffer, Attachments, Nanos, OPERATORS, OperatorName};
 
 const DEPOSIT: u8 = CommandKind::MoveMoney as u8;
 
@@ -103,7 +103,7 @@ fn a_command_of_any_length_is_executed_and_echoed_if_the_event_has_space() {
         RaiseLimit { limit: EngineLimit::Accounts, reserved: [0; 3], value: LIMITS.accounts, act: act() };
     let mut execute = |padding: usize| {
         let mut attached = AttachmentBuffer::default();
-        attached.add_bytes(wire::AttachmentKind::Instruction, &vec![1; padding]);
+        attached.add_bytes(exchange_messages::AttachmentKind::Instruction, &vec![1; padding]);
         let frame = venue.log.stamp_with((OPERATORS, INCARNATION), &command, attached.get());
         venue.apply(&frame);
         let event = wire::Event::read_verified(venue.replica.events().last().unwrap()).unwrap();

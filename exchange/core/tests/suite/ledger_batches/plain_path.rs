@@ -3,6 +3,19 @@
 
 use super::{Books, Op, USD, bounds, chain, hold, open, pay, terms};
 use exchange::{LOOKAHEAD, Limits};
+use exchange_messages::attachment::KillSwitch;
+use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::batch::{NO_HIGHEST, NO_LOWEST};
+use exchange_messages::command::*;
+use exchange_messages::command::{SetFeeTier, SetMarket};
+use exchange_messages::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck};
+use exchange_messages::market::{BaseAsset, Fees, Lot, TickBand};
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::*;
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId, Price, Qty,
+    batch,
+};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -12,17 +25,8 @@ use test_exchange::support::{
     VAULT, account_name, act, cancel, cl_ord_id, define, funds, lines, logon, mass_cancel_for, order,
     replace, risk,
 };
-use wire::attachment::KillSwitch;
-use wire::auction::{Corridor, PriceControls};
-use wire::batch::{self, NO_HIGHEST, NO_LOWEST};
 use wire::command::*;
-use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck};
-use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{BaseAsset, Fees, Lot, TickBand};
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, CommandBody, CurrencyCode, CurrencyId,
-    ExtraCommandBody, Frame, InstrumentId, Money, Nanos, NodeId, OrderId, Price, Qty, Seq, SessionId,
-};
+use wire::{AttachmentBuffer, Attachments, CommandBody, Frame, Nanos, NodeId, Seq, SessionId};
 use zerocopy::IntoBytes;
 
 /// Beside `ACME`, which has shares: a pair, one whose values need more than 64 bits, and one without funds.
@@ -139,7 +143,7 @@ impl Market {
         self.note(&events);
     }
 
-    fn instruct<B: ExtraCommandBody>(&mut self, body: &B, attached: Attachments<'_>) {
+    fn instruct<B: CommandBody>(&mut self, body: &B, attached: Attachments<'_>) {
         let frame = self.books.stamp(body, attached);
         self.books.0.apply(&frame);
     }

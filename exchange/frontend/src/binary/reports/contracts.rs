@@ -5,15 +5,15 @@ use super::text;
 use crate::binary::connection::BinaryConnection;
 use crate::exchange::contracts::ListedContract;
 use crate::exchange::reference_data::Instruments;
+use exchange_messages::contracts::{Contract, ContractHolding, PositionChange, PositionShrank, ReduceOnly};
+use exchange_messages::event::{MassStatusRejected, PositionSettled};
+use exchange_messages::holdings::NextHolding;
+use exchange_messages::{AttachmentKind, InstrumentId};
 use sbe::contracts::{
     ContractTerms, Contracts, PositionUpdate, PositionsReport, ReduceOnlyNotice, Settlement, ValuedPosition,
 };
-use wire::contracts::{
-    Contract, ContractHolding, PositionChange, PositionSettled, PositionShrank, ReduceOnly,
-};
-use wire::event::{EventHeader, MassStatusRejected};
-use wire::holdings::NextHolding;
-use wire::{AttachmentKind, Attachments, Event, InstrumentId, Nanos};
+use wire::event::EventHeader;
+use wire::{Attachments, Event, Nanos};
 
 /// The maximum number of contracts per Contracts message. They fit even with the longest descriptions.
 const MAX_CONTRACTS: usize = 50;

@@ -3,12 +3,14 @@
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
+use exchange_messages::batch::{HistoryId, Step};
+use exchange_messages::event::RejectReason;
+use exchange_messages::event::compact::CompactTransfers;
+use exchange_messages::terms::{HoldAction, TransferMode};
+use exchange_messages::{AccountId, CurrencyId, EventData, Money};
 use sbe::ledger::{HoldEnded, LedgerResult, Outcome};
-use wire::batch::{HistoryId, Step};
-use wire::event::compact::CompactTransfers;
-use wire::event::{EventHeader, RejectReason};
-use wire::terms::{HoldAction, TransferMode};
-use wire::{AccountId, CurrencyId, Event, EventData, Money, Nanos, Outbound, Seq};
+use wire::event::EventHeader;
+use wire::{Event, Nanos, Outbound, Seq};
 
 /// Sends the report for a ledger event. Returns false if the event is neither a batch result nor a resolved
 /// hold.

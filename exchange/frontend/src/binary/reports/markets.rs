@@ -4,10 +4,11 @@
 use crate::binary::connection::BinaryConnection;
 use crate::exchange::reference_data::{Instrument, Instruments};
 use crate::fix::requests::DefinitionsRequest;
+use exchange_messages::auction::Call;
+use exchange_messages::{InstrumentId, Price};
 use sbe::markets::{Market, Markets, PhaseChange, Tick};
 use sbe::session::{self, Currency, ReferenceData};
-use wire::auction::Call;
-use wire::{InstrumentId, Nanos, Price};
+use wire::Nanos;
 
 /// The maximum number of instruments per ReferenceData message.
 const MAX_INSTRUMENTS: usize = 500;

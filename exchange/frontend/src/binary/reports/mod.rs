@@ -11,9 +11,10 @@ mod orders;
 
 use super::connection::BinaryConnection;
 use crate::fix::reports::is_unreported;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::{ClOrdId, EventData, ExchangeEvent};
 use sbe::Text;
-use wire::contracts::ContractEvent;
-use wire::{Attachments, ClOrdId, Event, FrameError, Nanos};
+use wire::{Attachments, Event, FrameError, Nanos};
 
 /// Sends the report of an event, if it has one.
 ///
@@ -28,13 +29,10 @@ pub(crate) fn report(
         ledger::report_transfers(connection, now, event.header(), transfers);
         return Ok(());
     }
-    let Some(data) = event.base_data()? else {
-        if let Some(ContractEvent::PositionSettled(settled)) = event.contract() {
-            connection.send(now, &contracts::settlement(event.header(), settled));
-        }
-        return Ok(());
-    };
-    if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
+    let Some(data) = event.known_data()? else { return Ok(()) };
+    if let EventData::PositionSettled(settled) = data {
+        connection.send(now, &contracts::settlement(event.header(), settled));
+    } else if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
         orders::report(connection, now, event, &data);
     }
     Ok(())

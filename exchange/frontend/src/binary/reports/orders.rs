@@ -4,27 +4,29 @@
 use super::{contracts, text};
 use crate::binary::connection::BinaryConnection;
 use crate::binary::details;
+use exchange_messages::attachment::TooOld;
+use exchange_messages::contracts::rejection_text;
+use exchange_messages::event::{OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
+use exchange_messages::holdings::{CashHolding, NextHolding, ShareHolding};
+use exchange_messages::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
+use exchange_messages::terms::{Side, Terms};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, EventData, EventExtension, ExchangeEvent, InstrumentId, Money,
+    Notional, OrderId, Price, Qty, TradeId,
+};
 use sbe::Text;
 use sbe::accounts::{AccountReport, Balance, Position};
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
 use sbe::quotes::{ProtectionNotice, QuoteReport, RejectedQuote};
-use wire::attachment::TooOld;
-use wire::contracts::rejection_text;
-use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
-use wire::holdings::{CashHolding, NextHolding, ShareHolding};
-use wire::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
-use wire::terms::{Side, Terms};
-use wire::{
-    AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventData, EventExtension, InstrumentId, Money,
-    Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId, TradeId,
-};
+use wire::event::EventHeader;
+use wire::{Attachments, Event, Nanos, Outbound, SessionId};
 
 /// Sends the report of an event about orders.
 pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Event<'_>, data: &EventData<'_>) {
     let (header, attached) = (event.header(), event.attachments());
     if let Some(mut report) = execution(event, data) {
         if !attached.is_empty() {
-            if let Some(wire::stops::TrailedStop(stop_price)) = attached.value() {
+            if let Some(exchange_messages::stops::TrailedStop(stop_price)) = attached.value() {
                 report.terms.stop_price = stop_price;
             }
             if let Some(condition) = details::condition_of_report(report.report, attached) {
@@ -139,7 +141,7 @@ fn acted_for(header: &EventHeader) -> SessionId {
 fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport> {
     let of = |kind, order: &OrderView, request| order_report(event, kind, order, request);
     let none = ClOrdId::default();
-    Some(match data.normalized()? {
+    Some(match *data {
         EventData::Accepted(body) => of(ExecutionKind::Accepted, &body.order, body.order.cl_ord_id),
         EventData::Replaced(body) => of(ExecutionKind::Replaced, &body.order, body.order.cl_ord_id),
         EventData::Triggered(body) => of(ExecutionKind::Triggered, &body.order, none),
@@ -299,7 +301,11 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         Some(EventExtension::Order(state)) => report.status = Some(state.status),
         Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
         Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
-        _ if event.attachments().value::<TooOld>().is_some() => report.text = TooOld::TEXT.as_bytes().into(),
+        _ if exchange_messages::event::Rejection::of(report.reason, event.attachments())
+            == exchange_messages::event::Rejection::TooOld =>
+        {
+            report.text = TooOld::TEXT.as_bytes().into()
+        }
         _ => {
             let instrument = match data {
                 EventData::Rejected(body) => body.order.terms.instrument,

@@ -1,13 +1,14 @@
-//! Shows an order's [optional attributes](wire::attributes) in its reports.
+//! Shows an order's [optional attributes](exchange_messages::attributes) in its reports.
 
 use super::dialect::ReportKind;
 use crate::exchange::reference_data::Decimals;
+use exchange_messages::Price;
+use exchange_messages::attributes::{OrderAttributes, ValueType};
+use exchange_messages::contracts::ReduceOnly;
+use exchange_messages::stops::{StopLoss, Trail, TrailedStop};
+use exchange_messages::terms::Terms;
 use fix::{Fields, tags};
-use wire::attributes::{OrderAttributes, ValueType};
-use wire::command::Terms;
-use wire::contracts::ReduceOnly;
-use wire::stops::{StopLoss, Trail, TrailedStop};
-use wire::{Attachments, Price};
+use wire::Attachments;
 
 /// The terms with the current stop price of a trailing stop, if the event gives it.
 pub(super) fn with_current_stop(terms: Terms, attached: Attachments<'_>) -> Terms {

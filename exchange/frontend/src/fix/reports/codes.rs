@@ -2,8 +2,8 @@
 //! `dialect` has the others.
 
 use cluster::status::Overload;
-use wire::command::{MassScope, OrderType, Side, TimeInForce};
-use wire::event::{CancelReason, OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::event::{CancelReason, OrderStatus, RejectReason, ResponseTo};
+use exchange_messages::terms::{MassScope, OrderType, Side, TimeInForce};
 
 pub(super) use fix::reject_texts::reject_text;
 

@@ -4,11 +4,12 @@
 use super::codes;
 use crate::exchange::reference_data::Instrument;
 use crate::fix::requests::repeated_fields_of;
+use exchange_messages::TradeId;
+use exchange_messages::event::{Liquidity, RejectReason};
+use exchange_messages::extension::{ExecutionChange, LastReport};
+use exchange_messages::terms::{OrderType, Side, Terms, TimeInForce};
 use fix::{Fields, Outbox, Session, Version, tags};
-use wire::command::{OrderType, Side, Terms, TimeInForce};
-use wire::event::{Liquidity, RejectReason};
-use wire::extension::{ExecutionChange, LastReport};
-use wire::{Attachments, Outbound, TradeId};
+use wire::{Attachments, Outbound};
 
 /// Writes the report fields that depend on the session's FIX version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,15 +4,17 @@
 //! participant, so its balance is shown only if the client owns it.
 
 use super::{Report, codes};
-use fix::tags::{self, msg_type};
-use fix::{Fields, Outbox, Session};
-use wire::batch::{Action, ActionKind, HistoryId, Label, RefusalDetail, Step};
-use wire::command::{HoldAction, TransferMode};
-use wire::event::{
+use exchange_messages::batch::{Action, ActionKind, HistoryId, Label, RefusalDetail, Step};
+use exchange_messages::event::{
     AccountOpened, EventData, HoldResolved, LegPosted, MoneySent, MoneyTransferred, RejectReason,
     SentResolved, TransferRejected, TransferRepeated,
 };
-use wire::{ClOrdId, CurrencyId, EventExtension, Money, Nanos, Seq};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{HoldAction, TransferMode};
+use exchange_messages::{ClOrdId, CurrencyId, EventExtension, Money};
+use fix::tags::{self, msg_type};
+use fix::{Fields, Outbox, Session};
+use wire::{Nanos, Seq};
 
 /// LedgerResult (5015).
 #[derive(Clone, Copy)]

@@ -18,24 +18,27 @@ mod tests;
 
 use crate::exchange::reference_data::{Decimals, Instruments};
 use crate::fix::requests::RejectedOrder;
+use exchange_messages::attachment::{Amount, ShortSale, TooOld};
+use exchange_messages::contracts::{PositionShrank, rejection_text};
+use exchange_messages::event::{
+    CancelReason, CancelRejected, Cancellation, Cancelled, EventData, Filled, MassCancelRejected,
+    MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Rejection, Replaced, TradeSide,
+};
+use exchange_messages::extension::OrderState;
+use exchange_messages::quotes::{PullCause, PullReason, reported_id};
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::{OrderType, PostOnly, Side, Terms};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, EventExtension, ExchangeEvent, ExchangeRules, InstrumentId, Money,
+    Notional, OrderId, Price, Qty,
+};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::attachment::TooOld;
-use wire::attachment::{Amount, ShortSale};
-use wire::command::{OperatorAction, OrderType, PostOnly, Side, Terms};
-use wire::contracts::{ContractEvent, PositionShrank, rejection_text};
-use wire::event::{
-    CancelReason, CancelRejected, Cancelled, EventData, EventHeader, Filled, MassCancelRejected,
-    MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Replaced, TradeSide,
-};
-use wire::extension::OrderState;
-use wire::quotes::{PullCause, PullReason, reported_id};
-use wire::{
-    AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventExtension, FrameError, InstrumentId, Money,
-    Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId,
-};
+use wire::event::EventHeader;
+use wire::operators::OperatorAction;
+use wire::{Attachments, Event, FrameError, Nanos, Outbound, SessionId};
 
 pub(crate) use codes::overload_text;
 use dialect::{Dialect, ReportKind};
@@ -69,12 +72,14 @@ pub(crate) fn report<O: Outbox>(
     context: ReportContext<'_>,
 ) -> Result<bool, FrameError> {
     let report = Report::of(event, context, Dialect::of(fix));
-    let Some(data) = event.base_data()? else {
-        let Some(ContractEvent::PositionSettled(settled)) = event.contract() else { return Ok(false) };
+    let Some(data) = event.known_data()? else { return Ok(false) };
+    if let EventData::PositionSettled(settled) = data {
         report.settlement(fix, now, settled);
         return Ok(true);
-    };
-    let Some(data) = data.normalized().filter(|_| !is_unreported(event)) else { return Ok(false) };
+    }
+    if is_unreported(event) {
+        return Ok(false);
+    }
     if let Some(contract) = traded_contract(&data).filter(|id| context.instruments.notation(*id).is_none()) {
         report.removed_contract(fix, now, contract);
         return Ok(true);
@@ -107,7 +112,7 @@ fn traded_contract(data: &EventData<'_>) -> Option<InstrumentId> {
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
     // The event that precedes the trigger of a stop-loss exists only for followers of earlier releases.
-    if event.body().is_some_and(|body| EventData::Replaced(body).normalized().is_none()) {
+    if event.body().is_some_and(exchange_messages::event::Replaced::precedes_trigger) {
         return true;
     }
     // Two more kinds are suppressed. The first only records in the log the rejections that the gateway has already
@@ -281,7 +286,20 @@ impl<'a> Report<'a> {
             | EventData::DayEnded(_)
             | EventData::AuctionUncrossed(_)
             | EventData::LimitRaised(_)
-            | EventData::AccountMoved(_) => return false,
+            | EventData::AccountMoved(_)
+            | EventData::ContractChanged(_)
+            | EventData::PositionSettled(_)
+            | EventData::KeyChanged(..)
+            | EventData::TrustChanged(..)
+            | EventData::LogonTokenChanged(..)
+            | EventData::LoginChanged(..)
+            | EventData::FeeTierChanged(..)
+            | EventData::LedgerRightsChanged(..)
+            | EventData::MarketChanged(..)
+            | EventData::UnfundedBuysChanged(..)
+            | EventData::DebtsReported(..)
+            | EventData::Executed(..)
+            | EventData::TriggerFollows(..) => return false,
         }
         true
     }
@@ -439,7 +457,7 @@ impl Report<'_> {
             f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
             let text = match &by_gateway {
                 // The code stays 0, because the dictionaries that brokers already have lack 8 (stale order).
-                _ if self.is_too_old() => TooOld::TEXT,
+                _ if Rejection::of(rejected.reason, self.attached) == Rejection::TooOld => TooOld::TEXT,
                 Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
                     &by_gateway.text
                 }
@@ -535,7 +553,7 @@ impl Report<'_> {
         };
         if let Some(PullCause { reason, .. }) = self.attached.value() {
             if reason == PullReason::Halt { "the instrument is halted" } else { "market-maker protection" }
-        } else if self.attached.value::<PositionShrank>().is_some() {
+        } else if Cancellation::of(cancelled.reason, self.attached) == Cancellation::PositionShrank {
             PositionShrank::TEXT
         } else if self.attached.get(AttachmentKind::Continued).is_some() {
             "the stop-loss has triggered: a new order, whose ClOrdID is ~s and this OrderID, takes the rest to the auction"
@@ -602,10 +620,6 @@ impl Report<'_> {
         f.text(tags::TEXT, format_args!("{}: {}", act.by, act.why));
     }
 
-    fn is_too_old(&self) -> bool {
-        self.attached.value::<TooOld>().is_some()
-    }
-
     fn cancel_rejected(&self, f: &mut Fields<'_>, rejected: &CancelRejected) {
         order_id(f, rejected.order);
         f.bytes(tags::CL_ORD_ID, self.attached.string_of(rejected.request).as_bytes());
@@ -616,7 +630,9 @@ impl Report<'_> {
         f.u64(tags::CXL_REJ_REASON, self.dialect.cxl_rej_reason(rejected.reason));
         match self.extension {
             Some(EventExtension::Text(text)) => f.bytes(tags::TEXT, text.as_bytes()),
-            _ if self.is_too_old() => f.str(tags::TEXT, TooOld::TEXT),
+            _ if Rejection::of(rejected.reason, self.attached) == Rejection::TooOld => {
+                f.str(tags::TEXT, TooOld::TEXT)
+            }
             _ => f.str(tags::TEXT, self.reject_text(rejected.instrument, rejected.reason)),
         }
     }

@@ -2,12 +2,14 @@
 
 use super::{Dialect, Report, ReportContext, codes, write_route};
 use crate::exchange::reference_data::Notation;
+use exchange_messages::contracts::{ContractHolding, ContractState};
+use exchange_messages::event::{MassStatusRejected, PositionSettled, RejectReason};
+use exchange_messages::holdings::NextHolding;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::{AttachmentKind, InstrumentId, Money, Price};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, SOH, Session, amount, timestamp};
-use wire::contracts::{ContractHolding, ContractState, PositionSettled};
-use wire::event::{MassStatusRejected, RejectReason};
-use wire::holdings::NextHolding;
-use wire::{AttachmentKind, Event, InstrumentId, Money, Nanos, Price};
+use wire::{Event, Nanos};
 
 /// PosReqResult (728).
 #[derive(Clone, Copy)]

@@ -1,12 +1,12 @@
 //! Encodes MassQuoteAcknowledgement (b) messages.
 
 use super::{Report, codes};
+use exchange_messages::event::{MassCancelled, RejectReason};
+use exchange_messages::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus, RejectedEntry};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session};
 use std::fmt::Write;
 use wire::Nanos;
-use wire::event::{MassCancelled, RejectReason};
-use wire::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus, RejectedEntry};
 
 /// The maximum number of rejected quote sides listed in Text (58).
 const SIDES_IN_TEXT: usize = 4;

@@ -6,13 +6,14 @@ use super::{GatewayReportId, NO_SYMBOL};
 use crate::exchange::contracts::ListedContract;
 use crate::exchange::reference_data::{Instrument, Instruments};
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
+use exchange_messages::auction::{CallReason, Corridor};
+use exchange_messages::contracts::{Contract, ContractState};
+use exchange_messages::market::TickBand;
+use exchange_messages::terms::{Phase, Purpose};
+use exchange_messages::{ClOrdId, Price, Symbol};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal, timestamp};
-use wire::auction::{CallReason, Corridor};
-use wire::contracts::{Contract, ContractState};
-use wire::market::TickBand;
-use wire::terms::{Phase, Purpose};
-use wire::{ClOrdId, Nanos, Price, Symbol};
+use wire::Nanos;
 
 /// The maximum number of instruments per SecurityList (y).
 const INSTRUMENTS_PER_LIST: usize = 100;

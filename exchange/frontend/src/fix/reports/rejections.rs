@@ -4,11 +4,13 @@
 use super::{Dialect, ReportKind, codes, order_id, short_sale, write_route};
 use crate::exchange::reference_data::Instruments;
 use crate::fix::requests::{RejectedMassCancel, RejectedOrder, RejectedQuery, RejectionReason};
+use exchange_messages::OrderId;
+use exchange_messages::command::NewOrder;
+use exchange_messages::strings::AttachedStrings;
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal};
 use std::borrow::Cow;
-use wire::command::NewOrder;
-use wire::{Attachments, Nanos, OrderId};
+use wire::{Attachments, Nanos};
 
 /// Sends the ExecutionReport (8) for an order that the gateway itself rejects. There is no event to take the
 /// ExecID (17) from, so the gateway generates one.

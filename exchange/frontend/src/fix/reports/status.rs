@@ -1,15 +1,16 @@
 //! Answers to OrderStatusRequest (H) and OrderMassStatusRequest (AF).
 
 use super::{Report, ReportKind, codes, order_id};
-use fix::Fields;
-use fix::tags;
-use wire::command::MassScope;
-use wire::event::{
+use exchange_messages::event::{
     DoneReported, MassStatusRejected, MassStatusReported, OrderStatus, OrderView, RejectReason,
     StatusRejected, StatusReported,
 };
-use wire::quotes::reported_id;
-use wire::{ClOrdId, EventExtension, InstrumentId, Notional, OrderId, Qty};
+use exchange_messages::quotes::reported_id;
+use exchange_messages::strings::AttachedStrings;
+use exchange_messages::terms::MassScope;
+use exchange_messages::{ClOrdId, EventExtension, InstrumentId, Notional, OrderId, Qty};
+use fix::Fields;
+use fix::tags;
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;

@@ -3,12 +3,13 @@
 
 use super::*;
 use crate::fix::requests::{RejectedMassCancel, RejectedOrder, RejectionReason};
+use exchange_messages::event::*;
+use exchange_messages::extension::{ExecutionChange, Extended, LastReport, OrderState, PossibleResend};
+use exchange_messages::terms::{InstrumentTerms, MassScope, Side, TimeInForce};
+use exchange_messages::*;
 use fix::reject_texts::reject_reason;
 use fix::{Config, FieldTable, MemoryOutbox, Output, Scan, Version, scan};
-use wire::command::{MassScope, Side, TimeInForce};
 use wire::event::*;
-use wire::extension::{ExecutionChange, Extended, LastReport, OrderState, PossibleResend};
-use wire::terms::InstrumentTerms;
 use wire::*;
 use zerocopy::{Immutable, KnownLayout, TryFromBytes};
 

@@ -2,9 +2,11 @@
 //! instructions. Because they pass through the log, any gateway can echo them without storing orders.
 
 use super::Rejection;
+use exchange_messages::attachment::{NamedOrder, ShortSale};
+use exchange_messages::strings::AddString;
+use exchange_messages::{AttachmentKind, ClOrdId, OrderId};
 use fix::{Fields, Message, Version, session, tags};
-use wire::attachment::{NamedOrder, ShortSale};
-use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
+use wire::AttachmentBuffer;
 
 /// The maximum combined size of a request's routing fields, parties and other echoed fields.
 pub(crate) const MAX_ECHOED_BYTES: usize = 1_024;

@@ -1,14 +1,15 @@
-//! Parses an order's [optional attributes](wire::attributes), and marks what a replace leaves unnamed.
+//! Parses an order's [optional attributes](exchange_messages::attributes), and marks what a replace leaves unnamed.
 
 use super::OrderProblem;
 use super::order::{NumberError, NumberField, NumberReader};
 use crate::exchange::reference_data::Instruments;
+use exchange_messages::attributes;
+use exchange_messages::attributes::{Attribute, OrderAttributes, Purpose, ValueType};
+use exchange_messages::event::RejectReason;
+use exchange_messages::stops::Unnamed;
+use exchange_messages::terms::Terms;
 use fix::{FieldError, Message, tags};
 use wire::AttachmentBuffer;
-use wire::attributes::{self, Attribute, OrderAttributes, Purpose, ValueType};
-use wire::command::Terms;
-use wire::event::RejectReason;
-use wire::stops::Unnamed;
 
 fn has_any(message: &Message<'_>, attributes: [&Attribute; 2]) -> bool {
     attributes.iter().filter_map(|attribute| attribute.fix).any(|(tag, _)| message.get(tag).is_some())

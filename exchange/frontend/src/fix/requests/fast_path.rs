@@ -6,9 +6,12 @@
 
 use super::Request;
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
+use exchange_messages::command::{CancelOrder, NewOrder, ReplaceOrder};
+use exchange_messages::strings::AddString;
+use exchange_messages::terms::{SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ClOrdId, Price, Qty};
 use fix::{PlainOrder, decimal};
-use wire::command::{CancelOrder, NewOrder, ReplaceOrder, SelfTrade, Side, Terms, TimeInForce};
-use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, SessionId};
+use wire::{AttachmentBuffer, SessionId};
 
 /// Scans unparsed input for probable short ClOrdID (11) values. They are only used for prefetching, so false
 /// matches are harmless.
@@ -62,7 +65,7 @@ pub(crate) fn read_fast_path(
             let mut terms = terms()?;
             super::attributes::mark_unnamed(
                 &mut terms,
-                &wire::attributes::OrderAttributes::default(),
+                &exchange_messages::attributes::OrderAttributes::default(),
                 |tag| tag == fix::tags::TIME_IN_FORCE && !order.time_in_force.is_empty(),
             );
             Request::Replace(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })

@@ -6,18 +6,16 @@
 
 use super::{RejectedQuery, Rejection, read_id, read_key};
 use crate::exchange::reference_data::{Currency, Instruments};
+use exchange_messages::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations, POSTS_PAY_OUT};
+use exchange_messages::command::{
+    LedgerBatch, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs, TransferMoney,
+};
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
 use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
-use wire::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations, POSTS_PAY_OUT};
-use wire::command::{
-    AmountRule, HoldAction, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs, TransferMode,
-    TransferMoney,
-};
-use wire::extra::LedgerBatch;
 use wire::text::Printable;
-use wire::{
-    AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId, SessionId,
-};
+use wire::{AttachmentBuffer, SessionId};
 use zerocopy::IntoBytes;
 
 /// BusinessRejectReason (380): other.
@@ -55,7 +53,7 @@ impl BatchRequest {
                 let action = match action {
                     // The mark must not reach the engine, which compares a retry with all bytes of the original.
                     Action::Resolve(resolve) if resolve.reserved == POSTS_PAY_OUT => {
-                        unmarked = wire::batch::Resolve { reserved: [0; 7], ..*resolve };
+                        unmarked = exchange_messages::batch::Resolve { reserved: [0; 7], ..*resolve };
                         Action::Resolve(&unmarked)
                     }
                     Action::Resolve(resolve) => {

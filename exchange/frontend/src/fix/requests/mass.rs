@@ -2,10 +2,12 @@
 
 use super::{Rejection, read_account, read_id, read_instrument, read_side};
 use crate::exchange::reference_data::Instruments;
+use exchange_messages::attachment::{CancelAfter, KillSwitch, NamedOrder};
+use exchange_messages::command::{MassCancel, MassStatusRequest, StatusRequest};
+use exchange_messages::terms::MassScope;
+use exchange_messages::{AccountId, ClOrdId, InstrumentId, OrderId};
 use fix::{FieldError, Message, tags};
-use wire::attachment::{CancelAfter, KillSwitch, NamedOrder};
-use wire::command::{MassCancel, MassScope, MassStatusRequest, StatusRequest};
-use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, SessionId};
+use wire::{AttachmentBuffer, SessionId};
 
 /// The contents of the OrderMassCancelReport (r) that rejects a mass cancel.
 #[derive(Clone, Debug, PartialEq)]

@@ -17,20 +17,20 @@ mod reference_data;
 
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
 use calendar::TradingCalendar;
+use exchange_messages::command::{
+    CancelOrder, MassCancel, MassStatusRequest, NewOrder, ReplaceOrder, StatusRequest,
+};
+use exchange_messages::event::RejectReason;
+use exchange_messages::extension::{Extended, GatewayRefusal, PossibleResend};
+use exchange_messages::terms::{CancelOnDisconnect, CancelWhen, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, InstrumentId, LongTextError, Price, Qty, RefusalText,
+};
 use fix::{FieldError, Fields, Message, SOH, Version, session, tags};
 use smallvec::SmallVec;
 use std::borrow::Cow;
-use wire::command::{
-    CancelOnDisconnect, CancelOrder, CancelWhen, MassCancel, MassStatusRequest, NewOrder, ReplaceOrder,
-    SelfTrade, Side, StatusRequest, Terms, TimeInForce,
-};
-use wire::event::RejectReason;
-use wire::extension::{Extended, GatewayRefusal, PossibleResend};
 use wire::text::Printable;
-use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, InstrumentId, LongTextError, Price,
-    Qty, RefusalText, SessionId,
-};
+use wire::{AttachmentBuffer, Attachments, SessionId};
 use zerocopy::TryFromBytes;
 
 pub(crate) use attachments::{MAX_ECHOED_BYTES, repeated_fields_of};

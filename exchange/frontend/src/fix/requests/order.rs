@@ -7,13 +7,14 @@
 use super::{OrderProblem, attributes, read_instrument};
 use crate::exchange::reference_data::{Instrument, Instruments};
 use calendar::{TradingCalendar, good_till_expiry};
+use exchange_messages::attachment::Amount;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use exchange_messages::{Money, Price, Qty};
 use fix::decimal::{self, DecimalError};
 use fix::{FieldError, Message, Version, session, tags, timestamp};
-use wire::attachment::Amount;
-use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
-use wire::event::RejectReason;
+use wire::Nanos;
 use wire::text::Printable;
-use wire::{Money, Nanos, Price, Qty};
 
 /// The reference data and session defaults needed to parse an order's terms.
 #[derive(Clone, Copy)]

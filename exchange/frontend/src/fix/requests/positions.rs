@@ -1,10 +1,12 @@
-//! Parses a RequestForPositions (AN) into the engine's [query for holdings](wire::holdings).
+//! Parses a RequestForPositions (AN) into the engine's [query for holdings](exchange_messages::holdings).
 
 use super::{RejectedQuery, Rejection, read_account, read_id};
+use exchange_messages::command::MassStatusRequest;
+use exchange_messages::holdings::FirstHolding;
+use exchange_messages::terms::MassScope;
+use exchange_messages::{AttachmentKind, InstrumentId};
 use fix::{Fields, Message, session, tags};
-use wire::command::{MassScope, MassStatusRequest};
-use wire::holdings::FirstHolding;
-use wire::{AttachmentBuffer, AttachmentKind, InstrumentId, SessionId};
+use wire::{AttachmentBuffer, SessionId};
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;

@@ -3,17 +3,17 @@
 use super::order::{TermsContext, read_self_trade};
 use super::{InstrumentFields, RejectedQuery, Rejection, encode_id, read_account, read_short_id};
 use crate::exchange::reference_data::{DefaultAccounts, Instruments};
-use fix::decimal::{self, DecimalError};
-use fix::{FieldError, Message, session, tags};
-use wire::command::PostOnly;
-use wire::event::RejectReason;
-use wire::extra::MassQuote;
-use wire::quotes::{
+use exchange_messages::command::MassQuote;
+use exchange_messages::event::RejectReason;
+use exchange_messages::quotes::{
     EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
     QuoteEntry, QuoteSide,
 };
-use wire::terms::MAX_QUANTITY_DECIMALS;
-use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Price, Qty, SessionId};
+use exchange_messages::terms::{MAX_QUANTITY_DECIMALS, PostOnly};
+use exchange_messages::{AttachmentKind, ClOrdId, InstrumentId, Price, Qty};
+use fix::decimal::{self, DecimalError};
+use fix::{FieldError, Message, session, tags};
+use wire::{AttachmentBuffer, SessionId};
 use zerocopy::IntoBytes;
 
 /// A mass quote command and its number of entries. The entries themselves are in the command's attachments.

@@ -3,8 +3,8 @@
 
 use super::{RejectedQuery, Rejection, read_short_id};
 use crate::exchange::reference_data::Instruments;
+use exchange_messages::{ClOrdId, InstrumentId, Symbol};
 use fix::{FieldError, Message, session, tags};
-use wire::{ClOrdId, InstrumentId, Symbol};
 
 /// BusinessRejectReason (380): unknown id.
 const UNKNOWN_ID: u64 = 1;

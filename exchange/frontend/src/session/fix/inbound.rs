@@ -11,9 +11,11 @@ use crate::fix::reports::{self, GatewayReportId};
 use crate::fix::requests::{self, ReferenceDataRequest, RejectedOrder, Rejection, RejectionReason, Request};
 use crate::session::client::{ClientSession, Obstacle};
 use crate::session::{ClientSessions, Out, SessionOutput};
+use exchange_messages::ClOrdId;
+use exchange_messages::event::RejectReason;
+use exchange_messages::strings::AttachedStrings;
 use fix::{Message, tags};
-use wire::event::RejectReason;
-use wire::{ClOrdId, Nanos};
+use wire::Nanos;
 
 /// Text (58) for a resent request that was in flight when a gateway failed.
 const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";

@@ -13,6 +13,8 @@ mod report_numbers;
 use crate::fix::reports::{self, ReportContext};
 use crate::session::core::Ownership;
 use crate::session::delivery::DeliveryMark;
+use exchange_messages::event::SessionNumbers;
+use exchange_messages::{AttachmentKind, ExchangeEvent};
 use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Session};
 use poss_dup::PossDupRequests;
@@ -20,8 +22,7 @@ use recall::MessageRecall;
 use receipts::Receipts;
 use rejection_log::RecordingOutbox;
 use std::fmt;
-use wire::event::SessionNumbers;
-use wire::{AttachmentKind, Event, FrameError, Nanos, ReportSeq};
+use wire::{Event, FrameError, Nanos, ReportSeq};
 
 /// The maximum number of new messages that may queue up during a resend. The effective limit is at most half
 /// of the outbox's capacity.
@@ -188,7 +189,7 @@ impl FixSession {
             self.write_for_event(is_uncertain, |session| {
                 reports::report_positions(session, now, event, context);
             });
-        } else if !event.base_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
+        } else if !event.known_data()?.is_some_and(|data| self.poss_dup.handle_event(&data))
             && self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?
         {
             let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };
@@ -222,6 +223,6 @@ impl FixSession {
 /// one ExecID. An account's holdings take several messages, which therefore count as the gateway's own, like reference
 /// data: a client that misses them asks again.
 fn is_for_fix(event: &Event<'_>) -> bool {
-    event.header().kind != wire::event::compact::KIND
+    event.header().kind != exchange_messages::event::compact::KIND
         && event.attachments().get(AttachmentKind::FirstHolding).is_none()
 }

@@ -8,13 +8,16 @@
 //! from that logon on the engine rejects the session's requests from other gateways.
 
 use crate::fix::requests::{RejectedOrder, RejectionReason};
+use exchange_messages::command::StatusRequest;
+use exchange_messages::event::{EventData, RejectReason};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::terms::Side;
+use exchange_messages::{ClOrdId, InstrumentId};
 use fix::tags::{self, msg_type};
 use fix::{Message, Outbox, Session};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
-use wire::command::{Side, StatusRequest};
-use wire::event::{EventData, RejectReason};
-use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, SessionId};
+use wire::{AttachmentBuffer, Nanos, SessionId};
 
 /// OrdStatusReqID (790) of the gateway's own status requests, by which it recognises the answers.
 const OWN_REQUEST_ID: &[u8] = b"~gateway~";

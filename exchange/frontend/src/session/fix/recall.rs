@@ -18,11 +18,12 @@ use crate::fix::reports::{self, ReportContext};
 use crate::session::core::SessionCore;
 use crate::session::delivery::{DeliveryMark, events};
 use archive::ReportRange;
+use exchange_messages::event::RejectReason;
+use exchange_messages::{EventData, ExchangeEvent};
 use fix::{MemoryOutbox, Outbox, Session};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use wire::event::RejectReason;
-use wire::{Event, EventData, FrameError, Nanos, ReportSeq};
+use wire::{Event, FrameError, Nanos, ReportSeq};
 
 /// The number of events in one fetch. Other sessions wait while these are encoded.
 const EVENTS_PER_CHUNK: u32 = 1_024;
@@ -74,7 +75,7 @@ impl Encoder<'_> {
     /// Encodes the report for `event`, and returns whether there is one.
     fn encode(&mut self, event: &Event<'_>) -> Result<bool, FrameError> {
         Ok(is_for_fix(event)
-            && !event.base_data()?.is_some_and(|data| is_never_reported(&data))
+            && !event.known_data()?.is_some_and(|data| is_never_reported(&data))
             && reports::report(&mut self.session, event.header().timestamp, event, self.context)?)
     }
 }
@@ -108,7 +109,7 @@ impl MessageRecall {
     fn collect_answers(&mut self, events: &[Event<'_>]) -> Result<(), FrameError> {
         let unassigned = self.unassigned();
         for event in events.iter().rev().filter(|event| is_for_fix(event)) {
-            let Some(data) = event.base_data()? else { continue };
+            let Some(data) = event.known_data()? else { continue };
             match data {
                 EventData::SessionNumbers(numbers) => {
                     self.has_all_rejections |= numbers.next_client_seq == 1;

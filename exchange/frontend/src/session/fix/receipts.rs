@@ -11,8 +11,8 @@
 use super::FixSession;
 use crate::session::client::ClientSession;
 use calendar::ResetPolicy;
+use exchange_messages::attachment::ConfirmedReport;
 use wire::Nanos;
-use wire::attachment::ConfirmedReport;
 
 /// How long after an unconfirmed report the client is asked for a receipt. A busy session is asked this often.
 const RECEIPT_DELAY: Nanos = Nanos::SECOND;

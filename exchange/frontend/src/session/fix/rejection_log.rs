@@ -16,12 +16,13 @@ use super::report_numbers::ReportNumbers;
 use crate::session::client::ClientSession;
 use crate::session::delivery::DeliveryMark;
 use crate::session::{ClientSessions, Out};
+use exchange_messages::AttachmentKind;
 use fix::{Fields, MemoryOutbox, Outbox, SOH, Sent};
 use frontend::Pressure;
 use std::collections::VecDeque;
 use std::iter::zip;
 use wire::attachment::MAX_RETURNED_LEN;
-use wire::{AttachmentBuffer, AttachmentKind, Attachments, Nanos};
+use wire::{AttachmentBuffer, Attachments, Nanos};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The maximum size of a record, leaving space for two attachment headers and LZ4's worst-case expansion. A

@@ -1,15 +1,18 @@
 //! Events of an exchange that has only orders and requests to the ledger, and the ids that are used after each.
 
+use exchange_messages::command::CommandKind;
+use exchange_messages::event::{
+    Accepted, AccountOpened, CancelReason, Cancelled, DayEnded, Filled, HoldResolved, LegPosted, Liquidity,
+    MoneyTransferred, OrderStatus, OrderView, RejectReason, Rejected, Replaced, SessionAssigned,
+    TransferRejected, TransferRepeated,
+};
+use exchange_messages::terms::{HoldAction, Side, Terms, TransferMode};
+use exchange_messages::*;
 use identifiers::IdOwner;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use wire::command::{CommandKind, HoldAction, TransferMode};
-use wire::event::{
-    self, Accepted, AccountOpened, CancelReason, Cancelled, CopyOf, DayEnded, EventBody, EventMetadata,
-    Filled, HoldResolved, LegPosted, Liquidity, MoneyTransferred, OrderStatus, OrderView, PublishingEngine,
-    RejectReason, Rejected, Replaced, SessionAssigned, TransferRejected, TransferRepeated,
-};
-use wire::terms::{Side, Terms};
+use wire::event;
+use wire::event::{CopyOf, EventBody, EventMetadata, PublishingEngine};
 use wire::*;
 
 const IDS: u8 = 40;
@@ -339,7 +342,7 @@ impl History {
             }
             Step::ExpireHold => self.end_hold(SessionId(1), ClOrdId::default(), HoldAction::Expire),
             Step::Pass => {
-                let body = event::TradingDayBegan { since: Nanos(1) };
+                let body = exchange_messages::event::TradingDayBegan { since: Nanos(1) };
                 self.report(SessionId(0), &body);
             }
         }

@@ -2,11 +2,13 @@
 #![allow(unreachable_pub)]
 
 use exchange::{Exchange, Replica};
+use exchange_messages::event::{OrderStatus, OrderView};
+use exchange_messages::terms::Side;
+use exchange_messages::{EventData, ExchangeEvent, InstrumentId, OrderId, Price, Qty};
 use orders::{Books, Limits, OrderManager, OrderQueue, Outcome, RestingOrder, State, Touched, TrackedOrder};
 use std::collections::BTreeMap;
-use wire::event::{self, OrderStatus, OrderView, PublishingEngine};
-use wire::terms::Side;
-use wire::{Event, EventData, InstrumentId, OrderId, Price, Qty};
+use wire::event::PublishingEngine;
+use wire::{Event, event};
 
 type Sums = BTreeMap<(u32, Side, Price), (Qty, Qty, u32)>;
 
@@ -64,7 +66,7 @@ impl Consumer {
         if event.header().outbound.0.is_multiple_of(self.restarts_every) {
             self.restart();
         }
-        match (event.data(), self.indicated.take()) {
+        match (event.stored(), self.indicated.take()) {
             (Ok(EventData::PhaseChanged(b)), _) => self.indicated = self.books.indicative(b.instrument),
             (Ok(EventData::AuctionUncrossed(b)), Some(shown)) => {
                 assert_eq!(
@@ -75,8 +77,10 @@ impl Consumer {
             }
             _ => {}
         }
-        let outcome = self.orders.apply(&event).unwrap_or_else(|wrong| panic!("{wrong}: {:?}", event.data()));
-        let touched = self.books.apply(&event).unwrap_or_else(|wrong| panic!("{wrong}: {:?}", event.data()));
+        let outcome =
+            self.orders.apply(&event).unwrap_or_else(|wrong| panic!("{wrong}: {:?}", event.stored()));
+        let touched =
+            self.books.apply(&event).unwrap_or_else(|wrong| panic!("{wrong}: {:?}", event.stored()));
         check_outcome(&event, &outcome);
         match touched {
             Touched::Nothing => {}
@@ -88,7 +92,7 @@ impl Consumer {
             Touched::Whole(instrument) => self.publish_whole(instrument),
         }
         // Rules 6 take market orders off the levels of all books.
-        if matches!(event.data(), Ok(EventData::RulesActivated(_))) {
+        if matches!(event.stored(), Ok(EventData::RulesActivated(_))) {
             (0..self.limits.instruments).for_each(|id| self.publish_whole(InstrumentId(id)));
         }
     }
@@ -262,7 +266,7 @@ fn check_outcome(event: &Event<'_>, outcome: &Outcome) {
     if event.compact_transfers().is_some() {
         return assert_eq!(*outcome, Outcome::Nothing);
     }
-    let fits = match event.data().expect("it was applied") {
+    let fits = match event.stored().expect("it was applied") {
         // The original has events it.
         _ if event.header().copied().is_some() => *outcome == Outcome::Nothing,
         EventData::Accepted(b) => matches!(outcome, Outcome::Opened { order, .. } if *order == b.order),
@@ -284,7 +288,7 @@ fn check_outcome(event: &Event<'_>, outcome: &Outcome) {
         | EventData::AuctionUncrossed(_) => matches!(outcome, Outcome::InstrumentChanged(_)),
         _ => *outcome == Outcome::Nothing,
     };
-    assert!(fits, "{outcome:?} of {:?}", event.data());
+    assert!(fits, "{outcome:?} of {:?}", event.stored());
 }
 
 fn same<T: PartialEq + std::fmt::Debug>(

@@ -2,12 +2,13 @@
 
 #![allow(dead_code, unreachable_pub)]
 
+use exchange_messages::command::NewOrder;
+use exchange_messages::terms::Side;
 use orders::{Books, Fault, Inconsistent, Limits, OrderManager, Outcome, Touched};
 use test_exchange::support::{self, ACME, ALICE, BOB, TestVenue, order};
 use wire::Event;
-use wire::command::{CommandBody, NewOrder};
+use wire::command::CommandBody;
 use wire::event::{self, PublishingEngine};
-use wire::terms::Side;
 
 pub const LIMITS: Limits =
     Limits { open_orders: 8, done_orders: 8, executions: 8, levels: 8, instruments: 2, sessions: 4 };

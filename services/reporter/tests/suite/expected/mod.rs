@@ -3,11 +3,12 @@
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its part")]
 
 use bytes::Bytes;
+use exchange_messages::event::OrderStatus;
+use exchange_messages::terms::{Side, Transfer, TransferMode};
+use exchange_messages::{EventData, ExchangeEvent, OrderId, TradeId};
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use std::collections::BTreeMap;
-use wire::event::OrderStatus;
-use wire::terms::{Side, Transfer, TransferMode};
-use wire::{Event, EventData, OrderId, TradeId};
+use wire::Event;
 
 /// A row by column names. Missing values are "null".
 pub type Row = BTreeMap<String, String>;
@@ -81,7 +82,7 @@ impl ExpectedRows {
             return;
         }
         let mut add_row = |table, values| self.summaries.push(RowSummary { event: number, table, values });
-        match event.data().expect("a whole event") {
+        match event.stored().expect("a whole event") {
             EventData::Filled(body) => {
                 let view = body.order;
                 let (order, name, trade, qty) =

@@ -2,12 +2,12 @@
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its part")]
 
 use exchange::{Exchange, Replica};
+use exchange_messages::calendar::Date;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION, Log};
-use wire::calendar::Date;
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
 use wire::{Attachments, MAX_FRAME_LEN, Nanos, Rules, frame};
@@ -49,7 +49,7 @@ impl ExchangeHistory {
     /// Applies an encoded command of rules 6, which the model need not know.
     pub fn execute_with(&mut self, kind: u8, body: &[u8], attached: Attachments<'_>) {
         let mut frame = [0; MAX_FRAME_LEN];
-        let length = frame::write_any(&mut frame, Log::origin(GATEWAY, INCARNATION), kind, body);
+        let length = frame::write_body(&mut frame, Log::origin(GATEWAY, INCARNATION), kind, body);
         let mut frame = frame[..length].to_vec();
         frame::attach(&mut frame, attached);
         let frame = self.pair.venue.log.stamp_frame(frame);

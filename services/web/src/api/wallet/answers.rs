@@ -7,14 +7,15 @@ use crate::history::{AccountMovement, LogKey, MovementKind};
 use crate::json::{amount, contract_symbol, millis};
 use crate::state::ExchangeState;
 use crate::wallet::{Details, DetailsLog, Entries, Funds, FurtherEntry, Posting, PostingKind};
+use exchange_messages::batch::{RefusalDetail, Reverses, ValueDate};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{AccountStatus, Overdraft};
+use exchange_messages::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
 use utoipa::ToSchema;
-use wire::batch::{RefusalDetail, Reverses, ValueDate};
-use wire::event::RejectReason;
-use wire::terms::{AccountStatus, Overdraft};
-use wire::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
+use wire::Nanos;
 use zerocopy::TryFromBytes;
 
 /// What an account may do with its money.

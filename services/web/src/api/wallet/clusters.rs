@@ -24,13 +24,14 @@ use crate::wallet::OpenTransfer;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
+use exchange_messages::batch::{Resolve, ResolveSent};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{ClOrdId, Money};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::batch::{Resolve, ResolveSent};
-use wire::event::RejectReason;
-use wire::terms::HoldAction;
-use wire::{ClOrdId, Money, Outbound};
+use wire::Outbound;
 
 /// Money that is in flight to another cluster.
 #[derive(Serialize, ToSchema)]

@@ -14,11 +14,11 @@ use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::{Currency, LedgerReport, LedgerResult, OwnedOperation};
+use exchange_messages::batch::{Resolve, Reverses};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{ClOrdId, CurrencyId, Money};
 use std::collections::BTreeMap;
-use wire::batch::{Resolve, Reverses};
-use wire::event::RejectReason;
-use wire::terms::HoldAction;
-use wire::{ClOrdId, CurrencyId, Money};
 
 /// Returns the response to a retried write, or `None` if `write` is not known to be a retry.
 pub(super) async fn answer_retry(
@@ -93,16 +93,16 @@ fn probe(request: &Request) -> OwnedOperation {
     match request {
         // A reversal's id is valid only for a transfer that names the original.
         Request::Reverse(reversal) => {
-            let account = wire::AccountName::default();
-            OwnedOperation::new(&wire::batch::Transfer {
+            let account = exchange_messages::AccountName::default();
+            OwnedOperation::new(&exchange_messages::batch::Transfer {
                 id,
                 debit: account,
                 credit: account,
                 amount: Money(1),
                 currency: CurrencyId(1),
                 code: 0,
-                mode: wire::terms::TransferMode::Immediate,
-                rule: wire::terms::AmountRule::Exact,
+                mode: exchange_messages::terms::TransferMode::Immediate,
+                rule: exchange_messages::terms::AmountRule::Exact,
                 reserved: [0; 2],
                 timeout: 0,
                 reference: Default::default(),

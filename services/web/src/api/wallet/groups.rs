@@ -17,10 +17,10 @@ use crate::idempotency::{self, IDEMPOTENCY_KEY, IdempotencyKey};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::HeaderMap;
+use exchange_messages::ClOrdId;
+use exchange_messages::batch::{Action, MAX_OPERATIONS};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use wire::ClOrdId;
-use wire::batch::{Action, MAX_OPERATIONS};
 
 const OPERATIONS: &str = "operations";
 

@@ -11,9 +11,10 @@ use crate::history::{MAX_SEARCHED, MissingHistory};
 use crate::state::ExchangeState;
 use crate::wallet::{DetailsLog, Posting, PostingKind};
 use axum::response::Response;
+use exchange_messages::{AccountId, ParticipantId};
 use std::io;
 use std::sync::Arc;
-use wire::{AccountId, Outbound, ParticipantId};
+use wire::Outbound;
 
 /// Which page of a list is wanted.
 #[derive(Clone, Copy, Debug)]

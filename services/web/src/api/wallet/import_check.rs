@@ -14,12 +14,12 @@ use crate::app::App;
 use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
+use exchange_messages::ParticipantId;
+use exchange_messages::batch::LedgerRights;
+use exchange_messages::keys::Scopes;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::ParticipantId;
-use wire::batch::LedgerRights;
-use wire::keys::Scopes;
 
 /// The most ids, and the most accounts, in one request.
 const MAX_ITEMS: usize = 1_000;

@@ -25,16 +25,17 @@ use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use exchange_messages::batch::Operations;
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::Overdraft;
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use transit::{
     Amount, Entries, Entry, Instruction, Ledger, Listed, Listing, MAX_PARTNERS, MAX_STEPS, Outcome, PAGE_LEN,
     PartnerListing, Poll, Position, Remittance, StepResult, StepResults, Steps, Token, UsedId,
 };
-use wire::batch::Operations;
-use wire::event::RejectReason;
-use wire::terms::Overdraft;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, Outbound, ParticipantId};
+use wire::Outbound;
 use zerocopy::TryFromBytes;
 
 /// The path of the endpoint at which a coordinator executes steps of cross-cluster transfers. It has the same

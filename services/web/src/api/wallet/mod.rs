@@ -44,7 +44,7 @@ use super::guard::Trader;
 use super::problem::Problem;
 use crate::state::ExchangeState;
 use answers::is_owned;
-use wire::{AccountId, AccountName, ParticipantId};
+use exchange_messages::{AccountId, AccountName, ParticipantId};
 
 /// The participant that owns a key.
 fn owner_of(state: &ExchangeState, trader: Trader) -> ParticipantId {

@@ -15,14 +15,15 @@ use crate::router::OwnedOperation;
 use crate::state::ExchangeState;
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
+use exchange_messages::batch::Resolve;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{ClOrdId, Money};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use transit::{Position, Token};
 use utoipa::IntoParams;
-use wire::batch::Resolve;
-use wire::terms::HoldAction;
-use wire::{ClOrdId, Money, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 
 /// The response header with the log position that the response reflects.
 const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");

@@ -14,10 +14,10 @@ use crate::app::App;
 use crate::router::OwnedOperation;
 use crate::wallet::{DetailsLog, Posting, PostingKind};
 use axum::http::StatusCode;
-use wire::batch::{self, Action, Leg, Reverses};
-use wire::event::RejectReason;
-use wire::terms::{AmountRule, HoldAction, TransferMode};
-use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money};
+use exchange_messages::batch::{Action, Leg, Reverses};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, batch};
 use zerocopy::IntoBytes;
 
 /// Builds the operation for a request. `before` holds the preceding operations of its group.

@@ -4,12 +4,13 @@
 //! given up has an event of that number too. So the node looks for the probe's id among the events that it
 //! applies.
 
+use exchange_messages::ClOrdId;
+use exchange_messages::event::TransferRejected;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::time::Instant;
-use wire::event::TransferRejected;
-use wire::{ClOrdId, Event, Outbound, SessionId};
+use wire::{Event, Outbound, SessionId};
 
 /// A probe that the engine has answered.
 #[derive(Clone, Debug)]

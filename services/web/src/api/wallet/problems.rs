@@ -4,9 +4,10 @@ use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
-use wire::batch::{Action, Operation, RefusalDetail};
-use wire::event::RejectReason;
-use wire::{AttachmentKind, Nanos};
+use exchange_messages::AttachmentKind;
+use exchange_messages::batch::{Action, Operation, RefusalDetail};
+use exchange_messages::event::RejectReason;
+use wire::Nanos;
 use zerocopy::TryFromBytes;
 
 /// The error for a request that the ledger rejected.

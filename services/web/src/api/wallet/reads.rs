@@ -24,9 +24,10 @@ use crate::wallet::{AccountPast, DatedEntry, DatedPast, Posting, Statement};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::period_report::Basis;
+use exchange_messages::{AccountId, ParticipantId};
 use std::io;
 use std::sync::Arc;
-use wire::{AccountId, Nanos, Outbound, ParticipantId};
+use wire::{Nanos, Outbound};
 
 /// Runs a history read on a blocking thread. It may be slow, and the calling thread serves all keys.
 pub(super) async fn read_files<T: Send + 'static>(

@@ -9,10 +9,11 @@ use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
 use crate::state::ExchangeState;
 use crate::wallet::{Posting, PostingKind};
-use wire::batch::{self, Action, Leg, Operation};
-use wire::event::RejectReason;
-use wire::terms::{AmountRule, HoldAction, TransferMode};
-use wire::{AttachmentKind, Money, Nanos};
+use exchange_messages::batch::{Action, Leg, Operation};
+use exchange_messages::event::RejectReason;
+use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
+use exchange_messages::{AttachmentKind, Money, batch};
+use wire::Nanos;
 use zerocopy::TryFromBytes;
 
 /// Whether an operation is a retry of the request that first used its id. `known` is the result of looking up

@@ -13,13 +13,15 @@ use crate::router::{Currency, OwnedOperation};
 use crate::state::ExchangeState;
 use axum::http::HeaderMap;
 use decimals::decimal::DecimalError;
+use exchange_messages::batch::{
+    Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate,
+};
+use exchange_messages::strings::{AddString, AttachedStrings};
+use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
+use exchange_messages::{AccountName, AttachmentKind, ClOrdId, Money, batch};
 use smallvec::SmallVec;
 use smol_str::SmolStr;
-use wire::batch::{
-    self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate,
-};
-use wire::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
-use wire::{AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, Money, Nanos};
+use wire::{AttachmentBuffer, Nanos};
 use zerocopy::IntoBytes;
 
 const TRANSACTION_ID: &str = "transaction_id";
@@ -211,7 +213,8 @@ impl PartlyParsed {
     fn read_keys(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
         let Self { kind, id: own, mut fields, .. } = self;
         let (id, required) = (own.unwrap_or(spare), || Fields::required(TRANSACTION_ID, own));
-        if matches!(kind, Kind::Status | Kind::Limits) && !trader.scopes.includes(wire::keys::Scopes::MANAGE)
+        if matches!(kind, Kind::Status | Kind::Limits)
+            && !trader.scopes.includes(exchange_messages::keys::Scopes::MANAGE)
         {
             return Err(problems::not_a_manager());
         }
@@ -496,7 +499,7 @@ pub(super) fn position(fields: &mut Fields, name: &'static str) -> Result<Option
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{CurrencyCode, CurrencyId};
+    use exchange_messages::{CurrencyCode, CurrencyId};
 
     #[test]
     fn an_amount_is_taken_exactly_or_refused_with_its_reason() {

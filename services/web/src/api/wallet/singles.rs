@@ -14,9 +14,9 @@ use crate::app::App;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
+use exchange_messages::ClOrdId;
+use exchange_messages::event::RejectReason;
 use std::sync::Arc;
-use wire::ClOrdId;
-use wire::event::RejectReason;
 
 async fn execute(
     app: &App,

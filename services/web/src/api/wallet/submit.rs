@@ -17,11 +17,15 @@ use crate::router::{
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use cluster::ClosureReason;
+use exchange_messages::CurrencyId;
+use exchange_messages::batch::{
+    Action, Operation, PAYMENT_CODE, POSTS_PAY_OUT, RefusalDetail, Resolve, is_of_payments,
+};
+use exchange_messages::event::RejectReason;
+use exchange_messages::keys::KeyId;
 use std::cell::OnceCell;
 use std::slice;
-use wire::batch::{Action, Operation, PAYMENT_CODE, POSTS_PAY_OUT, RefusalDetail, Resolve, is_of_payments};
-use wire::event::RejectReason;
-use wire::{CurrencyId, Nanos};
+use wire::Nanos;
 
 /// When one operation of a batch is rejected as retryable, this decides what happens to the operations after
 /// it.

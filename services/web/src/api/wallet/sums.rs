@@ -15,11 +15,12 @@ use crate::wallet::{Change, DatedPast, scan};
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use exchange_control::trial_balance::Sums;
+use exchange_messages::{CurrencyId, Money, ParticipantId};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{CurrencyId, Money, Outbound, ParticipantId};
+use wire::Outbound;
 
 /// The number of accounts whose past is read at a time.
 const PAST_SLICE: usize = 256;

@@ -20,13 +20,14 @@ use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation, fits_batch};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use exchange_messages::batch::{Action, MAX_OPERATIONS_LEN};
+use exchange_messages::event::RejectReason;
+use exchange_messages::{AccountName, ClOrdId};
 use hashbrown::HashSet;
 use rustc_hash::FxSeededState;
 use smallvec::SmallVec;
 use std::slice;
-use wire::batch::{Action, MAX_OPERATIONS_LEN};
-use wire::event::RejectReason;
-use wire::{AccountName, ClOrdId, Nanos};
+use wire::Nanos;
 
 /// A batch stops sending further writes after this long, so that its response does not wait for one timeout
 /// after another.

@@ -12,17 +12,14 @@ mod value_dates;
 use super::postings::postings_after;
 use super::*;
 use exchange_control::period_report::Basis;
+use exchange_messages::event::{AccountOpened, HoldResolved, MoneyTransferred};
+use exchange_messages::terms::{HoldAction, TransferMode};
+use exchange_messages::{CurrencyId, Money};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
-use wire::event::{
-    AccountOpened, EventMetadata, HoldResolved, MoneyTransferred, PublishingEngine, set_publisher, write,
-};
-use wire::terms::{HoldAction, TransferMode};
-use wire::{
-    Chain, CurrencyId, Epoch, EventBody, MAX_FRAME_LEN, Money, Nanos, Outbound, Position, ReportSeq, Seq,
-    SessionId,
-};
+use wire::event::{EventMetadata, PublishingEngine, set_publisher, write};
+use wire::{Chain, Epoch, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, Seq, SessionId};
 
 const FIRST: u32 = 1_000;
 const ACCOUNTS: u32 = 4;

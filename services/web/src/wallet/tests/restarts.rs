@@ -4,10 +4,11 @@ use super::*;
 use crate::commands::CommandBuffer;
 use crate::history::{MissingHistory, RecordLog};
 use crate::state::ExchangeState;
+use exchange_messages::ExchangeEvent;
+use exchange_messages::batch::Step;
+use exchange_messages::event::{LegPosted, SessionAssigned, compact};
 use std::path::Path;
 use tempfile::{TempDir, tempdir};
-use wire::batch::Step;
-use wire::event::{LegPosted, SessionAssigned, compact};
 use zerocopy::IntoBytes;
 
 pub(super) const OWNERS: [ParticipantId; 2] = [ParticipantId(1), ParticipantId(2)];

@@ -35,7 +35,7 @@ pub(crate) fn frames(count: usize) -> Vec<Vec<u8>> {
         let length = if nth % 2 == 0 {
             frame::write(&mut to, origin, &Tick {})
         } else {
-            frame::write_any(&mut to, origin, 0x21, format!("{nth:>56}").as_bytes())
+            frame::write_body(&mut to, origin, 0x21, format!("{nth:>56}").as_bytes())
         };
         last = frame::stamp(&mut to[..length], last, Epoch(1), Nanos(nth as u64));
         to[..length].to_vec()

@@ -7,8 +7,7 @@ use cluster::{Electorate, Voter};
 use wire::command::{CommitStart, EpochOpen, EpochStart, Tick};
 use wire::frame::{self, Origin};
 use wire::{
-    Ack, CommandBody, CommandKind, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Seq,
-    SourceSeq,
+    Ack, CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Seq, SourceSeq,
 };
 
 /// The first incarnation of a logger.
@@ -45,13 +44,7 @@ impl Log {
         self.stamp_from(origin, epoch, B::KIND, body.as_bytes())
     }
 
-    pub(crate) fn stamp_from(
-        &mut self,
-        origin: Origin,
-        epoch: u32,
-        kind: CommandKind,
-        body: &[u8],
-    ) -> Position {
+    pub(crate) fn stamp_from(&mut self, origin: Origin, epoch: u32, kind: u8, body: &[u8]) -> Position {
         let mut buffer = [0; MAX_FRAME_LEN];
         let length = frame::write_body(&mut buffer, origin, kind, body);
         let last = self.last();

@@ -67,9 +67,11 @@ impl Stamper {
             1 => {
                 let fields =
                     [start, (13, &[2, 1]), (20, &[0x42, 0x27]), (28, &quantity), (68, &name), (88, &[1; 4])];
-                frame::write_any(&mut to, origin, 0x20, &body(92, &fields))
+                frame::write_body(&mut to, origin, 0x20, &body(92, &fields))
             }
-            _ => frame::write_any(&mut to, origin, 0x21, &body(56, &[start, (16, &name), (36, &[b'x'; 20])])),
+            _ => {
+                frame::write_body(&mut to, origin, 0x21, &body(56, &[start, (16, &name), (36, &[b'x'; 20])]))
+            }
         };
         let now = Nanos(1_700_000_000_000_000_000 + self.last.seq.0 * 1_000);
         self.last = stamp(&mut to[..length], self.last, self.epoch, now);
@@ -91,7 +93,7 @@ impl Stamper {
             let origin =
                 Origin { source: NodeId(3), incarnation: Incarnation(1), source_seq, received: Nanos(5) };
             let body = [[source_seq.0 as u8; 40], [0; 40]].concat();
-            let length = frame::write_any(&mut to, origin, 0x20, &body);
+            let length = frame::write_body(&mut to, origin, 0x20, &body);
             assert!(builder.add(&Frame::read(&to[..length]).unwrap()));
         }
         let mut bytes = builder.finish().unwrap().to_vec();

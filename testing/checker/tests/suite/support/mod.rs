@@ -7,17 +7,22 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use checker::{EngineDigest, Inputs, Logger, Promise, Sessions, Verdict, check};
+use exchange_messages::command::{
+    DefineInstrument, NewOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon,
+};
+use exchange_messages::event::{
+    Accepted, EpochStarted, Filled, GatewayOpened, InstrumentDefined, Liquidity, OrderStatus, OrderView,
+    RejectReason, Rejected, SessionOpened,
+};
+use exchange_messages::terms::{InstrumentTerms, Side, Terms};
+use exchange_messages::*;
+use exchange_messages::{ExchangeEvent, ExchangeFrame};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use wire::command::{
-    AdoptedHistory, CommitStart, DefineInstrument, EpochStart, GatewayOpen, InstrumentTerms, LoggerMember,
-    NewOrder, ResetSeqNums, SequenceNumberRequest, SessionLogon, Side, Terms, Tick,
-};
-use wire::event::{
-    self, Accepted, EpochStarted, EventMetadata, Filled, GatewayOpened, InstrumentDefined, Liquidity,
-    OrderStatus, OrderView, PublishingEngine, RejectReason, Rejected, SessionOpened,
-};
+use wire::command::{AdoptedHistory, CommitStart, EpochStart, GatewayOpen, LoggerMember, Tick};
+use wire::event;
+use wire::event::{EventMetadata, PublishingEngine};
 use wire::frame::{self, Origin};
 use wire::*;
 

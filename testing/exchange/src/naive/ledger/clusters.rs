@@ -4,12 +4,14 @@ use super::requests::Request;
 use super::{FIRST, Hold, MOST, Refusal, Used, of_leg};
 use crate::naive::{Fault, Model};
 use crate::support::cl_ord_id;
-use wire::batch::{
+use exchange_messages::batch::{
     ForwardStep, Label, LedgerRights, Link, LinkState, Origin, Partner, RefusalDetail, Remit, ResolveSent,
 };
-use wire::command::{AccountStatus, AmountRule, HoldAction, MoveAccount, Overdraft};
-use wire::event::{AccountMoved, MoneySent, RejectReason, SentResolved};
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, SessionId};
+use exchange_messages::command::MoveAccount;
+use exchange_messages::event::{AccountMoved, MoneySent, RejectReason, SentResolved};
+use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, Overdraft};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::SessionId;
 
 /// Money that an account has received.
 #[derive(Clone, Copy, Debug)]

@@ -4,10 +4,14 @@ use super::requests::Request;
 use super::{Bounds, FIRST, MOST, Refusal};
 use crate::naive::Model;
 use crate::naive::keys::Key;
-use wire::batch::{AddKey, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail, SetBounds, SetStatus};
-use wire::command::{AccountStatus, OperatorAction};
-use wire::event::{AccountOpened, AccountStatusChanged, RejectReason};
-use wire::{AccountId, AccountName, ParticipantId, SessionId};
+use exchange_messages::batch::{
+    AddKey, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail, SetBounds, SetStatus,
+};
+use exchange_messages::event::{AccountOpened, AccountStatusChanged, RejectReason};
+use exchange_messages::terms::AccountStatus;
+use exchange_messages::{AccountId, AccountName, ParticipantId};
+use wire::SessionId;
+use wire::operators::OperatorAction;
 
 impl Model {
     pub(super) fn open_account(&mut self, request: &Request<'_>, name: AccountName) -> Result<(), Refusal> {

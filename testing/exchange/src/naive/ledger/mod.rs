@@ -6,12 +6,13 @@ mod requests;
 mod transfers;
 
 use super::{Fault, Model};
+use exchange_messages::batch::{Label, LedgerRights, LinkState, NamedAccount, RecalledId, RefusalDetail};
+use exchange_messages::command::{SetAccountStatus, SetLedgerRights};
+use exchange_messages::event::{AccountStatusChanged, RejectReason};
+use exchange_messages::terms::{AccountStatus, Checks, Overdraft, Permission};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::batch::{Label, LedgerRights, LinkState, NamedAccount, RecalledId, RefusalDetail};
-use wire::command::{AccountStatus, Checks, Overdraft, Permission, SetAccountStatus};
-use wire::event::{AccountStatusChanged, RejectReason};
-use wire::extra::SetLedgerRights;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, SessionId};
+use wire::SessionId;
 
 /// The number of the first account that a client opens.
 pub(super) const FIRST: u32 = 1 << 20;

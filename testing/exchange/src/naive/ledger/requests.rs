@@ -3,16 +3,17 @@
 use super::{Refusal, Used};
 use crate::naive::{Fault, Model};
 use crate::support::OwnedExtension;
-use wire::batch::{
+use exchange_messages::batch::{
     Action, CompactEvents, Fingerprints, FirstAnswer, InOrder, Label, Operation, Operations, Partner,
     REQUEST_ATTACHMENTS, Rebook, RecalledId, RefusalDetail, Reverses,
 };
-use wire::command::{HoldAction, TransferLegs};
-use wire::event::{RejectReason, TransferRejected, TransferRepeated};
-use wire::extension::LedgerIdCheck;
-use wire::extra::LedgerBatch;
-use wire::keys::Scopes;
-use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, ParticipantId, Seq, SessionId};
+use exchange_messages::command::{LedgerBatch, TransferLegs};
+use exchange_messages::event::{RejectReason, TransferRejected, TransferRepeated};
+use exchange_messages::extension::LedgerIdCheck;
+use exchange_messages::keys::Scopes;
+use exchange_messages::terms::HoldAction;
+use exchange_messages::{AttachmentKind, ClOrdId, Command, Money, ParticipantId};
+use wire::{Attachments, Seq, SessionId};
 use zerocopy::{IntoBytes, TryFromBytes};
 
 /// A request, and who sends it.
@@ -457,7 +458,6 @@ impl Model {
             Action::Link(c) => self.replace_link(request, c).map(|()| 0),
             Action::AddKey(c) => self.add_own_key(request, c).map(|()| 0),
             Action::RemoveKey(c) => self.remove_own_key(request, c.key).map(|()| 0),
-            other => panic!("the model lacks the operation {other:?}"),
         }
     }
 

@@ -4,12 +4,13 @@ use super::clusters::Received;
 use super::requests::Request;
 use super::{Hold, MOST, Refusal, of_leg};
 use crate::naive::{Fault, Model};
-use wire::batch::{ForwardStep, Label, LedgerRights, RefusalDetail, Resolve, Transfer};
-use wire::command::{AccountStatus, AmountRule, HoldAction, Overdraft, TransferMode};
-use wire::event::{HoldResolved, LegPosted, MoneyTransferred, RejectReason};
-use wire::extra::VoidHold;
-use wire::keys::Scopes;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, SessionId};
+use exchange_messages::batch::{ForwardStep, Label, LedgerRights, RefusalDetail, Resolve, Transfer};
+use exchange_messages::command::VoidHold;
+use exchange_messages::event::{HoldResolved, LegPosted, MoneyTransferred, RejectReason};
+use exchange_messages::keys::Scopes;
+use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, Overdraft, TransferMode};
+use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money};
+use wire::{Nanos, SessionId};
 
 impl Model {
     /// The checks of an account that pays.

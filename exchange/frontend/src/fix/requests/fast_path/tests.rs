@@ -3,12 +3,13 @@
 
 use super::*;
 use crate::fix::requests::{Rejection, read};
+use exchange_messages::event::InstrumentDefined;
+use exchange_messages::terms::InstrumentTerms;
+use exchange_messages::{InstrumentId, Symbol};
 use fix::{Config, MemoryOutbox, Output, Session, Version};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use wire::command::InstrumentTerms;
-use wire::event::InstrumentDefined;
-use wire::{InstrumentId, Nanos, Symbol};
+use wire::Nanos;
 
 /// 2027-01-15, 08:00 UTC.
 const NOW: Nanos = Nanos(1_800_000_000_000_000_000);

@@ -28,7 +28,7 @@ use network::Network;
 use node::ThreadConfig;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Instant;
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 use wire::{Nanos, NodeId, SessionId};
 
 #[global_allocator]

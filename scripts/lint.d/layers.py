@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-CLUSTER = {"shared", "sequencer", "engine", "logger", "gateway", "supervisor"}
+CLUSTER = {"shared", "sequencer", "engine", "logger", "gateway", "supervisor", "tools"}
 
 # The crates that each crate depends on. A crate is identified by its folder, relative to the root.
 Graph = dict[Path, set[Path]]

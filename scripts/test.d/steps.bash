@@ -4,7 +4,7 @@ work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
 result=0
 
-# Tests write a line for each skip: the test, a tab, and what it needs (testing/support/src/skip.rs).
+# Tests write a line for each skip: the test, a tab, and what it needs (testing/test-support/src/skip.rs).
 export LOCKSTEP_TEST_SKIP_LOG=$work/skips
 : > "$LOCKSTEP_TEST_SKIP_LOG"
 

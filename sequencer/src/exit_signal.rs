@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn the_thread_keeps_no_other_descriptor_open_and_closes_its_own_when_dropped() {
         let (mut reader, mut writer) = io::pipe().unwrap();
-        let address = SocketAddr::from(([127, 0, 0, 1], testing::ports::free_port()));
+        let address = SocketAddr::from(([127, 0, 0, 1], test_support::ports::free_port()));
         let signal = ExitSignal::open(address).unwrap();
         assert!(ExitSignal::open(address).is_none(), "the port is in use");
         writer.write_all(b"still open").unwrap();

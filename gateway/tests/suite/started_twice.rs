@@ -15,7 +15,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(20);
 /// Starts the gateway of a cluster without any other node.
 fn start_gateway(directory: &Path) -> (Configuration, NodeProcess) {
     let config = LocalPlan::default().write(directory).unwrap();
-    let (binary, log) = (&testing::binaries::path_of("gateway"), directory.join("gateway.log"));
+    let (binary, log) = (&test_support::binaries::path_of("gateway"), directory.join("gateway.log"));
     let process = NodeProcess::start(binary, &config, "gateway-1", &log, &[]).unwrap();
     (Configuration::load(&config).unwrap(), process)
 }

@@ -14,7 +14,7 @@ fn in_repository(path: &str) -> std::path::PathBuf {
 
 #[test]
 fn each_alert_fires_as_specified_also_without_its_series() {
-    if !testing::skip::has("promtool (apt-get install prometheus)", "promtool", &["--version"]) {
+    if !test_support::skip::has("promtool (apt-get install prometheus)", "promtool", &["--version"]) {
         return;
     }
     let directory = in_repository("deploy/prometheus");

@@ -1,7 +1,7 @@
 //! `lockstep coordinate` sends its tokens only where the network cannot read them.
 
 use std::process::{Command, Output};
-use testing::skip::{has, needs};
+use test_support::skip::{has, needs};
 
 const SEND_TO: &str = "LOCKSTEP_SEND_UNENCRYPTED_TO";
 

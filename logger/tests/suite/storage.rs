@@ -11,8 +11,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
-use testing::own_process;
-use testing::skip::{has, has_python, needs, skip};
+use test_support::own_process;
+use test_support::skip::{has, has_python, needs, skip};
 use wire::{Incarnation, Nanos};
 
 const MIB: u64 = 1 << 20;
@@ -327,9 +327,10 @@ fn a_log_on_a_full_disk_continues_after_its_segments_are_relocated() {
     append(&history.frames[..10_000]);
     disk.fill();
     let arguments = ["relocate", log.to_str().unwrap(), "--to", dir.path().to_str().unwrap()];
-    run_tool(testing::binaries::path_of("logger").to_str().unwrap(), &arguments);
+    run_tool(test_support::binaries::path_of("logger").to_str().unwrap(), &arguments);
     assert!(
-        run_tool(testing::binaries::path_of("logger").to_str().unwrap(), &arguments).contains(": 0 segments")
+        run_tool(test_support::binaries::path_of("logger").to_str().unwrap(), &arguments)
+            .contains(": 0 segments")
     );
     append(&history.frames[10_000..]);
     assert_eq!(disk.verify().last, history.last());

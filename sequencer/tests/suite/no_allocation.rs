@@ -5,7 +5,7 @@ use bus::{GapConfig, Publisher, PublisherConfig, Session, StreamKind};
 use cluster::{GatewayInstance, StreamState};
 use exchange_messages::command::{LogoutReason, SessionLogout};
 use sequencer::{CommandSequencer, Stamper};
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
 use wire::*;

@@ -619,7 +619,7 @@ mod tests {
             // Holding the seal file stops the truncation after its first step.
             let _seals = observer.shared.seals();
             scope.spawn(|| journal.truncate_after(1).unwrap());
-            testing::wait::until("the truncation has begun", || observer.shared.state().is_truncating);
+            test_support::wait::until("the truncation has begun", || observer.shared.state().is_truncating);
             assert_eq!((syncer.is_behind(), syncer.sync_once().unwrap()), (false, 0));
         });
         append_tick(&mut journal);

@@ -97,7 +97,7 @@ mod tests {
     fn clients_of_both_families_reach_one_listener() {
         let listener = match listen((Ipv6Addr::UNSPECIFIED, 0).into()) {
             Err(error) if error.raw_os_error() == Some(rustix::io::Errno::AFNOSUPPORT.raw_os_error()) => {
-                return testing::skip::skip(testing::skip::needs::IPV6);
+                return test_support::skip::skip(test_support::skip::needs::IPV6);
             }
             listener => listener.unwrap(),
         };

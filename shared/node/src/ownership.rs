@@ -48,7 +48,7 @@ mod tests {
         let [data, outside] = ["data", "outside"].map(|name| directory.path().join(name));
         std::fs::create_dir_all(data.join("log")).unwrap();
         if !rustix::process::geteuid().is_root() || lchown(&data, Some(SERVICE), Some(SERVICE)).is_err() {
-            return testing::skip::skip(testing::skip::needs::ROOT);
+            return test_support::skip::skip(test_support::skip::needs::ROOT);
         }
         [&outside, &data.join("log/segment")].iter().for_each(|file| std::fs::write(file, "").unwrap());
         std::os::unix::fs::symlink(&outside, data.join("link")).unwrap();

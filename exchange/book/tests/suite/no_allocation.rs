@@ -2,7 +2,7 @@
 
 use book::{Direction, LadderId, OrderStore, Room, Slot};
 use exchange_messages::Qty;
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;

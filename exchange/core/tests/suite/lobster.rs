@@ -220,7 +220,7 @@ fn data() -> Option<(PathBuf, PathBuf)> {
 /// type `ignored` are skipped.
 fn count_matching(ignored: Option<u8>) -> Option<(usize, usize)> {
     let Some((messages, rows)) = data() else {
-        testing::skip::skip("the LOBSTER sample (in shared/data beside the repository)");
+        test_support::skip::skip("the LOBSTER sample (in shared/data beside the repository)");
         return None;
     };
     let (messages, rows) = (text(&messages), text(&rows));

@@ -14,7 +14,7 @@ use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, TestVenue, cancel, define, logon, order, replace, with_terms,
 };
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 use wire::command::{RulesVersion, Tick};
 use wire::{Digest, Frame, Rules, SessionId};
 

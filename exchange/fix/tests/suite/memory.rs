@@ -3,7 +3,7 @@
 
 use crate::common::{SECOND, START, framed, timestamp_of};
 use fix::*;
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 use wire::Nanos;
 
 #[global_allocator]

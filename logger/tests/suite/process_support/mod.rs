@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Starts the logger of the configuration in this directory. Its log lines are in a file beside the configuration.
 pub(crate) fn start_logger(dir: &Path) -> NodeProcess {
-    let (binary, config) = (&testing::binaries::path_of("logger"), dir.join("cluster.toml"));
+    let (binary, config) = (&test_support::binaries::path_of("logger"), dir.join("cluster.toml"));
     NodeProcess::start(binary, &config, "logger-1", &dir.join("logger.log"), &[]).unwrap()
 }
 

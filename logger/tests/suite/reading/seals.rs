@@ -97,7 +97,7 @@ fn the_command_compares_the_journal_with_an_expected_seal() {
     write(dir.path(), Stream::Frames, &ticks(300));
     let ExpectedSeal { chain, upto } = seal(dir.path());
     let run = |expect: &str| {
-        let mut tool = Command::new(testing::binaries::path_of("logger"));
+        let mut tool = Command::new(test_support::binaries::path_of("logger"));
         let output = tool.arg("verify").arg(dir.path()).args(["--expect", expect]).output().unwrap();
         let said = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).concat();
         (output.status.success(), said)

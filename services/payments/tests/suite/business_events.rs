@@ -4,7 +4,7 @@
 use crate::support::world::{OTHER_TOKEN, World, amount, json_of, pause};
 use payments::database::Connection;
 use serde_json::{Value, json};
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 const PAY_OUTS: &str = "[pay_out]\nafter = \"0d\"\n";
 

@@ -297,7 +297,7 @@ impl Drop for PgBouncer {
 fn payments_work_through_pgbouncer_in_transaction_mode_and_leave_no_session_state() {
     let Some(server) = Server::start() else { return };
     let Some((_bouncer, url)) = PgBouncer::start(&server) else {
-        return testing::skip::skip("PgBouncer (apt-get install pgbouncer)");
+        return test_support::skip::skip("PgBouncer (apt-get install pgbouncer)");
     };
     block_on(async {
         let service = Service::start(&url).await;

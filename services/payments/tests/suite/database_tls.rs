@@ -7,7 +7,7 @@ use crate::support::world::{World, free_address};
 use payments::database::{Connection, DatabaseError};
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
-use testing::skip::{has, needs};
+use test_support::skip::{has, needs};
 
 const NEW_KEY: &str = "-nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1";
 const LOCALHOST: &str = "subjectAltName=DNS:localhost";
@@ -68,7 +68,7 @@ impl Certificates {
 
     fn serve_at(&self, address: &str, rule: &str) -> Option<Site<'_>> {
         let listen = format!("listen_addresses={address}");
-        let port = testing::ports::free_port();
+        let port = test_support::ports::free_port();
         let settings = [
             &*listen,
             "ssl=on",
@@ -320,7 +320,7 @@ fn a_server_on_another_host_is_verified_unless_it_is_on_a_private_link() {
     assert!(site.connect("db.example", &format!("hostaddr={OTHER_HOST}&sslrootcert=~/root.crt")).is_err());
     assert!(site.connect(OTHER_HOST, "sslmode=require").unwrap());
 
-    let port = testing::ports::free_port();
+    let port = test_support::ports::free_port();
     let rules = format!("local all all trust\n{TRUST}\n");
     let listen = format!("listen_addresses={OTHER_HOST}");
     let _without_tls = Server::start_with(port, &[&listen], &[("data/pg_hba.conf", &rules)]).unwrap();

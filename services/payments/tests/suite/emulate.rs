@@ -19,8 +19,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use testing::skip::skip;
-use testing::wait::Deadline;
+use test_support::skip::skip;
+use test_support::wait::Deadline;
 
 const PACKAGE: &str = "emulate@0.11.2";
 const PAYMENTS: usize = 25;

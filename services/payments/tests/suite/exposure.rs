@@ -6,8 +6,8 @@ use crate::support::world::{TOKEN, World, free_address, pause};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
-use testing::skip::{has, needs};
-use testing::wait::Deadline;
+use test_support::skip::{has, needs};
+use test_support::wait::Deadline;
 
 const SEND_TO: &str = "LOCKSTEP_SEND_UNENCRYPTED_TO";
 const ACCEPT_FROM: &str = "LOCKSTEP_ACCEPT_UNENCRYPTED_FROM";
@@ -148,8 +148,8 @@ async fn with_tls_the_service_listens_and_reaches_its_wallet_beyond_loopback() {
         max_per_address: 64,
         blocked: Vec::new(),
         proxies: node::listener::Proxies::default(),
-        stall_timeout: testing::wait::PATIENCE,
-        head_timeout: testing::wait::PATIENCE,
+        stall_timeout: test_support::wait::PATIENCE,
+        head_timeout: test_support::wait::PATIENCE,
         max_head_bytes: 16 << 10,
         max_headers: 64,
     };
@@ -173,7 +173,7 @@ async fn with_tls_the_service_listens_and_reaches_its_wallet_beyond_loopback() {
     set_mode(&key, 0o640);
     world.environment = vec![("SSL_CERT_FILE", certificate.display().to_string())];
     world.restart(1);
-    let token = tokio::time::timeout(testing::wait::PATIENCE, tokens.recv()).await;
+    let token = tokio::time::timeout(test_support::wait::PATIENCE, tokens.recv()).await;
     assert_eq!(token.unwrap_or_else(|_| panic!("{}", world.log())).unwrap(), "Bearer wallet");
     let mut curl = Command::new("curl");
     curl.args(["-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--cacert"])

@@ -5,7 +5,7 @@ use crate::support::world::{World, amount, json_of, pause};
 use payments::money::Amount;
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 fn pay_out(id: &str, cents: &str, destination: &str) -> String {
     json!({"pay_out_id": id, "account": "alice", "amount": cents, "currency": "EUR", "destination": destination})

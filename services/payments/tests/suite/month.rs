@@ -7,7 +7,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 const SELLERS: [&str; 3] = ["alice", "bob", "carol"];
 /// `LOCKSTEP_TEST_MONTHS` asks for more.

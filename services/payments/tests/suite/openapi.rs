@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::process::Command;
-use testing::skip::{has, needs};
-use testing::wait::Deadline;
+use test_support::skip::{has, needs};
+use test_support::wait::Deadline;
 
 /// Reads the components and a list of `[name, schema, instance]`, and prints every violation.
 const VALIDATOR: &str = r#"

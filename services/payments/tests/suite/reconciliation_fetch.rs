@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 const DAY: i64 = 86_400;
 

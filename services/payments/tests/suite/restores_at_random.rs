@@ -17,7 +17,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 const SELLERS: [&str; 3] = ["alice", "bob", "carol"];
 const DAYS: u32 = 18;

@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 

@@ -23,7 +23,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use testing::skip::{needs, skip};
+use test_support::skip::{needs, skip};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use wire::{Outbound, Position};
@@ -180,7 +180,12 @@ fn run_client(test: &str, address: impl Display, patience: &str) {
 
 fn run_client_with(test: &str, address: impl Display, patience: &str, allow_http: &str) {
     let client = Command::new(std::env::current_exe().unwrap())
-        .args([&testing::own_process::test_name(module_path!(), test), "--exact", "--ignored", "--nocapture"])
+        .args([
+            &test_support::own_process::test_name(module_path!(), test),
+            "--exact",
+            "--ignored",
+            "--nocapture",
+        ])
         .envs([
             (BUCKET_VARIABLE, "s3://venue/archive"),
             ("AWS_ENDPOINT", &format!("http://{address}")),

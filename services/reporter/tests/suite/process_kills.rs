@@ -17,8 +17,8 @@ use std::ops::ControlFlow;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use test_support::own_process;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use testing::own_process;
 use wire::{Event, Nanos};
 
 /// The time limit for every step.
@@ -62,7 +62,7 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     let tomorrow = Nanos(started.clock.now().0 + 86_400 * Nanos::SECOND.0);
     let reports = configuration.data_of(reporter).join("reports");
     // Each call writes for a limited time.
-    testing::wait::until("the end of the day is written", || {
+    test_support::wait::until("the end of the day is written", || {
         node.rest(tomorrow, Received::Quiet).unwrap();
         reports.join("positions").exists()
     });
@@ -118,7 +118,7 @@ fn damage_every_report(cluster: &mut LocalCluster, reporter: &NodeEntry, random:
     for (path, file, intact) in damaged {
         // A file of the newest part is replaced by a longer one at the start.
         let is_replaced = || file.metadata().unwrap().nlink() == 0;
-        testing::wait::until(&format!("{} is repaired", path.display()), || {
+        test_support::wait::until(&format!("{} is repaired", path.display()), || {
             is_replaced() || std::fs::read(&path).unwrap() == intact
         });
     }

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{ALICE, BOB, cancel, order, with_terms};
-use testing::skip::{has, needs};
+use test_support::skip::{has, needs};
 use wire::operators::OperatorAction;
 use wire::{Event, SessionId};
 
@@ -286,7 +286,7 @@ fn unprivileged(program: &Path) -> Command {
 impl Server {
     /// Starts the server. Skips the test if PostgreSQL is not installed.
     fn start() -> Option<Self> {
-        let programs = testing::postgresql::programs()?;
+        let programs = test_support::postgresql::programs()?;
         let home = tempfile::tempdir().unwrap();
         if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
             std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
@@ -311,7 +311,7 @@ impl Server {
             .spawn()
             .unwrap();
         let server = Self { programs, home, process };
-        testing::wait::until("PostgreSQL starts", || {
+        test_support::wait::until("PostgreSQL starts", || {
             server.ask(server.home.path(), "SELECT 1").status.success()
         });
         Some(server)

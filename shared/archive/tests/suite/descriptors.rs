@@ -4,7 +4,7 @@ use crate::serving_support::{Logger, frames};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
 use std::sync::atomic::{AtomicBool, Ordering};
-use testing::own_process;
+use test_support::own_process;
 use tracing::{Event, Level, Metadata, span};
 
 static HAS_WARNED: AtomicBool = AtomicBool::new(false);
@@ -42,7 +42,7 @@ fn a_server_without_free_descriptors_continues_when_some_are_free_again() {
     // `accept` holds a descriptor while it waits.
     setrlimit(Resource::Nofile, Rlimit { current: Some(3), ..limit }).unwrap();
     waiting.connect(&logger.peer.address.into()).unwrap();
-    testing::wait::until("the server fails to accept", || HAS_WARNED.load(Ordering::Acquire));
+    test_support::wait::until("the server fails to accept", || HAS_WARNED.load(Ordering::Acquire));
     setrlimit(Resource::Nofile, limit).unwrap();
     assert!(logger.connect().list_snapshots().unwrap().is_empty());
     drop(waiting);

@@ -8,7 +8,7 @@ use bus::aeron::MediaDriver;
 use bus::{AeronOptions, Delivery, GroupTransport, Publication, Subscription};
 use rustix::process::{Pid, Signal, kill_process};
 use std::net::SocketAddr;
-use testing::skip::{needs, skip};
+use test_support::skip::{needs, skip};
 use wire::Nanos;
 
 /// Starts a driver for one test; `None` if there is none on this machine.

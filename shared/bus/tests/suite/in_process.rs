@@ -7,9 +7,9 @@ use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use testing::own_process;
-use testing::ports::free_port;
-use testing::wait::{self, PATIENCE};
+use test_support::own_process;
+use test_support::ports::free_port;
+use test_support::wait::{self, PATIENCE};
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 /// Groups of this test, on ports that the kernel has just given to it.

@@ -5,7 +5,7 @@ use bus::{
     PublicationConfig, PublisherConfig, Session, SocketOptions, StreamKind, Subscription,
 };
 use std::net::{Ipv4Addr, SocketAddrV4};
-use testing::allocations::{self, CountingAllocator};
+use test_support::allocations::{self, CountingAllocator};
 use wire::Nanos;
 
 #[global_allocator]
@@ -14,7 +14,7 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 #[test]
 fn publishing_polling_and_repairing_allocate_nothing() {
     let any = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
-    let port = testing::ports::free_port();
+    let port = test_support::ports::free_port();
     let [high, low] = port.to_be_bytes();
     let group = SocketAddrV4::new(Ipv4Addr::new(239, 255, high, low), port);
     let session = Session::new(*b"TST", StreamKind::Sequenced, 1).unwrap();

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::{Duration, Instant};
 
 /// Time limit of a test; datagrams on one host arrive at once.
-const TIME_LIMIT: Duration = testing::wait::PATIENCE;
+const TIME_LIMIT: Duration = test_support::wait::PATIENCE;
 
 fn socket(key: Option<Key>) -> DatagramSocket {
     let options = SocketOptions { key, ..SocketOptions::LOOPBACK };

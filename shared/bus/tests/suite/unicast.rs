@@ -78,6 +78,6 @@ fn a_member_that_cannot_be_reached_does_not_keep_datagrams_from_the_others() {
     // The kernel refuses port 0, and this one sorts first.
     config.fixed_members = vec![(feed, consumer_address), (feed, SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0))];
     sender(&node(&config, address)).send_to(b"trade", feed.into()).unwrap();
-    consumer.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
+    consumer.set_read_timeout(Some(test_support::wait::PATIENCE)).unwrap();
     assert_eq!(consumer.recv(&mut [0; 16]).unwrap(), 5);
 }

@@ -4,7 +4,7 @@ use crate::support::*;
 use journal::{HeaderFault, Journal, JournalError, RecordFault, Stream};
 use std::fs;
 use std::path::Path;
-use testing::skip::{needs, skip};
+use test_support::skip::{needs, skip};
 
 /// A journal of this many records, not synced.
 fn written(records: u64) -> (tempfile::TempDir, Vec<Vec<u8>>) {

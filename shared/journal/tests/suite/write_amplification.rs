@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use journal::{Options, Stream};
-use testing::own_process;
+use test_support::own_process;
 
 /// Pages written again by each sync because they were not full: in the segment and in the watermark file.
 const PAGES_PER_SYNC: u64 = 4;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::AsRawFd;
 use std::process::{Child, Command, Stdio};
-use testing::own_process;
+use test_support::own_process;
 use wire::Nanos;
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
@@ -178,7 +178,7 @@ fn processes_share_memory_and_reach_others_through_the_network() {
         let test = "processes_share_memory_and_reach_others_through_the_network";
         return own_process::run(&[], module_path!(), test);
     }
-    let port = testing::ports::free_port();
+    let port = test_support::ports::free_port();
     let memory = format!("test-{}", std::process::id());
     share_memory(&memory, port);
     let mut test = Test { member: Member::open(port), memory, port, children: BTreeMap::new() };

@@ -8,11 +8,11 @@ use node::{Clock, Configuration, ControlGroup, NodeEntry};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::time::Duration;
-use testing::ports::free_port;
+use test_support::ports::free_port;
 use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Seq, Term};
 
 /// Polls until an expected message must have arrived, and the pause between two.
-const MAX_POLLS: u128 = testing::wait::PATIENCE.as_millis() / PAUSE.as_millis();
+const MAX_POLLS: u128 = test_support::wait::PATIENCE.as_millis() / PAUSE.as_millis();
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// The default cluster with more text, on groups and ports of its own.

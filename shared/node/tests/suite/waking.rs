@@ -4,7 +4,7 @@ use bus::{DatagramSocket, Socket, SocketOptions, in_process, readiness};
 use node::{Idle, IdleStrategy, Waker};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
-use testing::own_process;
+use test_support::own_process;
 use wire::Nanos;
 
 const NOW: Nanos = Nanos(1);

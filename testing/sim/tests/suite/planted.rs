@@ -6,8 +6,8 @@ use sim::{plans, run_plan};
 #[test]
 fn each_rule_against_faults_of_hosts_and_networks_is_needed() {
     // A planted fault holds for the whole process.
-    if !testing::own_process::is_this() {
-        return testing::own_process::run(
+    if !test_support::own_process::is_this() {
+        return test_support::own_process::run(
             &[],
             module_path!(),
             "each_rule_against_faults_of_hosts_and_networks_is_needed",

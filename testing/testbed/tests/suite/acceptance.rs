@@ -53,11 +53,11 @@ fn run(port: u16, comp_id: &str, echo: bool, names: &[String]) -> Child {
 #[test]
 fn the_gateway_passes_the_acceptance_definitions() {
     let Ok(list) = std::fs::read_to_string(data().join("applicable.txt")) else {
-        return testing::skip::skip(
+        return test_support::skip::skip(
             "QuickFIX's acceptance definitions (in shared/fix beside the repository)",
         );
     };
-    if !testing::skip::has_python() {
+    if !test_support::skip::has_python() {
         return;
     }
     let (slow, quick): (Vec<_>, Vec<_>) =

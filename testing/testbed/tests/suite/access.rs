@@ -5,7 +5,7 @@ use crate::administration::{instruct, post};
 use crate::support::web::HttpClient;
 use crate::web_bots::list;
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 /// The method, a path and the name of each operation in an OpenAPI document.
 fn routes(client: &HttpClient, document: &str) -> Vec<(String, String, String)> {

@@ -8,7 +8,7 @@ use crate::web_api::code;
 use crate::web_bots::{list, operate, place, with};
 use launcher::{LocalPlan, Shape, token_of};
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 const ALL_SCOPES: [&str; 5] = ["read", "trade", "transfer", "withdraw", "keys"];
 /// Ids as other systems make them. 20 bytes hold only the last one.

@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use testing::wait;
+use test_support::wait;
 
 const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
 const OPERATOR: &str = "--by test --why test --yes";
@@ -599,7 +599,7 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
         ("MINIO_UPDATE", "off"),
     ]);
     let Ok(_server) = server.stdout(Stdio::null()).spawn().map(Minio) else {
-        return testing::skip::skip("MinIO (the package minio-server of conda-forge)");
+        return test_support::skip::skip("MinIO (the package minio-server of conda-forge)");
     };
     let console = |hosts: &Hosts, line: &str, allow_http: &str| {
         let mut command = hosts.command(0);

@@ -44,7 +44,7 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     assert_has(&run(cluster, "order list --session UNKNOWN --patience 1").unwrap_err(), "check the CompID");
     let transfer = "transfer 1 alice 12.50 USD --open --session CLIENT1 --id pay";
     assert_has(&run(cluster, transfer).unwrap(), "id=pay status=done amount=12.5");
-    testing::wait::until("the loggers have the transfer", || {
+    test_support::wait::until("the loggers have the transfer", || {
         run(cluster, "balance alice")
             .is_ok_and(|text| text.contains(" 12.500000 available, 0.000000 reserved"))
     });

@@ -1,7 +1,7 @@
 //! Bits that change in the files of loggers.
 
 use crate::support::hosts::{Hosts, flip};
-use testing::wait;
+use test_support::wait;
 
 const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
 

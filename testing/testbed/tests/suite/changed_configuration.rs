@@ -8,7 +8,7 @@ use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::path::Path;
 use std::process::{Command, Output};
-use testing::wait;
+use test_support::wait;
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const TIMING: &str = "[timing]\nfailover = \"600ms\"\ntakeover = \"400ms\"\nstatus = \"20ms\"\n";

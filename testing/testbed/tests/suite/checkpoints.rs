@@ -13,8 +13,8 @@ use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use test_support::wait;
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
-use testing::wait;
 
 const WRITTEN: &str = "checkpoint written";
 /// Until then a publisher rejects those who join late.

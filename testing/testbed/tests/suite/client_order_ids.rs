@@ -8,7 +8,7 @@ use node::Shutdown;
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::Duration;
-use testing::wait;
+use test_support::wait;
 
 /// Ids that the engines remember, and a timing for busy test machines.
 const SECTIONS: &str = "

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
-use testing::skip::{has, has_python};
-use testing::wait;
+use test_support::skip::{has, has_python};
+use test_support::wait;
 
 /// A folder with an installed client.
 struct Installation(TempDir);

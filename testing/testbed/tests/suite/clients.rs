@@ -5,8 +5,8 @@ use crate::support::web::HttpClient;
 use launcher::{LocalPlan, token_of};
 use std::path::PathBuf;
 use std::process::Command;
-use testing::skip::{has, needs};
-use testing::wait;
+use test_support::skip::{has, needs};
+use test_support::wait;
 
 fn examples() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../examples")

@@ -7,7 +7,7 @@ use launcher::token_of;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::Stdio;
-use testing::wait;
+use test_support::wait;
 
 const OPERATOR: &str = "--by anna --why test --patience 60";
 const DAY_SECONDS: i64 = 86_400;

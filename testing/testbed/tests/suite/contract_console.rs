@@ -4,7 +4,7 @@ use crate::operators::Operator;
 use crate::support::Cluster;
 use launcher::LocalPlan;
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 #[track_caller]
 fn assert_has(text: &str, part: &str) {

@@ -5,8 +5,8 @@ use exchange_messages::Money;
 use launcher::{LocalPlan, Shape};
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
+use test_support::wait;
 use testbed::bench::positions::{Holders, SYMBOL};
-use testing::wait;
 use wire::Nanos;
 
 /// With four positions in a slice and a pause of 2 ms after each, the settlement lasts at least 0.3 s on any machine.

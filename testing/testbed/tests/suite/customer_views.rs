@@ -4,7 +4,7 @@ use crate::administration::{Venue, order, post};
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_bots::{place, with};
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 const PAIR: &str = "XBT-USD";
 

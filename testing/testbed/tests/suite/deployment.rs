@@ -5,7 +5,7 @@
 use crate::manual::repository;
 use crate::support;
 use std::process::{Command, Stdio};
-use testing::skip::{needs, script_skipped, skip};
+use test_support::skip::{needs, script_skipped, skip};
 
 /// A node that waits for a core on a busy machine must not count as failed.
 const CHAOS_OPTIONS: &str = "--times 1 --rate 200 --failover 800ms --patience 60";

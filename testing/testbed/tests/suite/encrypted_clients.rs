@@ -13,7 +13,7 @@ use std::io::{ErrorKind, Read};
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use testing::wait;
+use test_support::wait;
 
 const PASSWORD: &str = "correct horse";
 const TOKEN: &str = "a-token-that-no-web-node-knows";
@@ -110,7 +110,7 @@ fn the_commands_find_tls_and_its_authority_in_the_folder_of_the_cluster() {
     assert_fails(folder, &format!("{import} --config none.toml --ca ca.pem"), "no key has this token");
     assert_fails(folder, &format!("{import} --ca other.pem"), "invalid peer certificate");
 
-    if testing::skip::has_python() {
+    if test_support::skip::has_python() {
         let sample = format!(
             "client.py --host localhost --port {port} --ca ca.pem --sender CLIENT2 --reset --seconds 0"
         );
@@ -139,7 +139,7 @@ fn beyond_loopback_a_secret_is_sent_unencrypted_only_on_request() {
         (format!("order {SESSION} --patience 120 --gateway 0.0.0.0:PORT list"), PASSWORD.to_owned()),
         ("import --accounts accounts.csv --url http://0.0.0.0:PORT".to_owned(), TOKEN.to_owned()),
     ];
-    if testing::skip::has_python() {
+    if test_support::skip::has_python() {
         let sample = "client.py --host 0.0.0.0 --port PORT --sender CLIENT1 --password-file password";
         cases.push((sample.to_owned(), PASSWORD.to_owned()));
     }

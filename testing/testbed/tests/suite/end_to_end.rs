@@ -201,7 +201,7 @@ fn drive_when_open(cluster: &LocalCluster, plan: &LocalPlan, directory: &Path) -
         amount: RunLength::Requests(500),
         ..Plan::new(gateways, plan.comp_ids(), plan.instruments.clone())
     };
-    let report = testing::wait::found("the gateway opens again", || {
+    let report = test_support::wait::found("the gateway opens again", || {
         load::run(&load, &Shutdown::default(), &mut |_| {}).ok()
     });
     (report, Files { requests: Some(directory.join("none")), executions: None })

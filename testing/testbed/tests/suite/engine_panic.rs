@@ -14,8 +14,8 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::process::{Command, Output};
+use test_support::wait;
 use testbed::chaos::cluster_plan;
-use testing::wait;
 use wire::Nanos;
 
 const FAILOVER: &str = "600ms";

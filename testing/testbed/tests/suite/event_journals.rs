@@ -5,7 +5,7 @@ use crate::support::hosts::Hosts;
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use node::Clock;
 use std::convert::Infallible;
-use testing::wait;
+use test_support::wait;
 use wire::{Event, Outbound, event};
 
 /// An engine keeps only the latest events, so it cannot fill a journal.

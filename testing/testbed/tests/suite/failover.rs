@@ -7,7 +7,7 @@ use cluster::{EngineMode, Role};
 use launcher::{LocalCluster, LocalPlan, Shape};
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
-use testing::wait;
+use test_support::wait;
 use wire::Nanos;
 
 fn nodes(cluster: &LocalCluster, role: Role) -> Vec<NodeEntry> {

@@ -11,7 +11,7 @@ use hotfix::{Application, Message, fix44};
 use launcher::LocalPlan;
 use std::net::SocketAddrV4;
 use std::path::Path;
-use testing::wait::PATIENCE;
+use test_support::wait::PATIENCE;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// The messages that the client sends.

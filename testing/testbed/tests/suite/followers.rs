@@ -8,8 +8,8 @@ use launcher::LocalPlan;
 use node::process::StopOnDrop;
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
+use test_support::wait;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use testing::wait;
 use wire::Nanos;
 
 /// Small segments and many snapshots, so that the log is archived soon.

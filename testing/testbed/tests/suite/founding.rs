@@ -3,7 +3,7 @@
 use crate::support::hosts::Hosts;
 use launcher::metrics;
 use node::FoundingOrder;
-use testing::wait;
+use test_support::wait;
 
 #[test]
 fn empty_hosts_stay_alive_until_they_are_founded_and_do_not_begin_again_without_their_disks() {

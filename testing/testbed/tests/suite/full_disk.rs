@@ -10,7 +10,7 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use testing::skip::script_skipped;
+use test_support::skip::script_skipped;
 use watch::board::StatusBoard;
 
 #[test]

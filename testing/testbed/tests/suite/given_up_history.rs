@@ -7,9 +7,9 @@ use crate::support::web::HttpClient;
 use launcher::token_of;
 use rustix::process::Signal;
 use serde_json::json;
+use test_support::wait;
 use testbed::cluster::other_site::OtherSite;
 use testbed::wallet::NO_RATE_LIMITS;
-use testing::wait;
 
 const SHOP: &str = "/v1/wallet/accounts/shop";
 

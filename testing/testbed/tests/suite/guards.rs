@@ -7,7 +7,7 @@ use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_bots::list;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
-use testing::wait;
+use test_support::wait;
 
 const ALL: &str = "[\"market\", \"money\", \"members\"]";
 

@@ -12,7 +12,7 @@ use std::net::SocketAddrV4;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
-use testing::wait;
+use test_support::wait;
 
 /// A cluster in one process, started as a service manager does. It is killed on drop.
 struct Host {

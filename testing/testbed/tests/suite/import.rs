@@ -5,7 +5,7 @@ use crate::support::{Cluster, lockstep};
 use launcher::LocalPlan;
 use serde_json::{Value, json};
 use std::process::Command;
-use testing::wait;
+use test_support::wait;
 
 const ACCOUNTS: &str =
     "account,currency,min_balance\nequity,USD,-1000\nusers:ann,,\nusers:a-name-longer-than-its-key,,\n";

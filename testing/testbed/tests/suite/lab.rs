@@ -8,8 +8,8 @@ use node::Configuration;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
+use test_support::skip::{SKIP_STATUS, script_skipped};
 use testbed::cluster::checker_inputs;
-use testing::skip::{SKIP_STATUS, script_skipped};
 
 /// The tests run one after the other: two clusters would compete for cores, and nodes that only wait for one would count as failed.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

@@ -4,7 +4,7 @@ use crate::support::hosts::Hosts;
 use rustix::process::Signal;
 use std::thread::park_timeout;
 use std::time::Duration;
-use testing::wait;
+use test_support::wait;
 
 #[test]
 fn a_leader_that_is_stopped_is_replaced_before_it_ends() {

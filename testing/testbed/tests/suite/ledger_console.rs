@@ -5,7 +5,7 @@ use crate::support::{self, Cluster};
 use launcher::{LocalPlan, Shape, token_of};
 use serde_json::{Value, json};
 use std::process::Command;
-use testing::wait;
+use test_support::wait;
 
 const ETHER: &str = "[[currency]]\nid = 2\ncode = \"ETH\"\ndecimals = 18\n";
 const NAME: &str = r#"o'brien "\"#;

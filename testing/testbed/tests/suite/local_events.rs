@@ -8,7 +8,7 @@ use launcher::{LocalCluster, LocalPlan, Shape, metrics};
 use node::{NodeEntry, Shutdown};
 use std::ops::ControlFlow;
 use std::path::Path;
-use testing::wait;
+use test_support::wait;
 use wire::Event;
 
 /// The events that the running engines have multicast so far.

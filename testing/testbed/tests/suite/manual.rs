@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use testing::wait;
+use test_support::wait;
 
 /// The pages whose shell blocks are run, in this order.
 const TRIED_PAGES: [&str; 5] = [

@@ -124,7 +124,7 @@ fn every_reader_in_the_table_names_a_test_that_exists() {
 
 #[test]
 fn the_generated_pages_agree_with_the_programs() {
-    if !testing::skip::has_python() {
+    if !test_support::skip::has_python() {
         return;
     }
     let mut command = Command::new(repository().join("scripts/reference"));

@@ -17,8 +17,8 @@ use orders::{Books, Inconsistent};
 use publisher::{DepthFeed, Feed};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use test_support::skip::{needs, skip};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
-use testing::skip::{needs, skip};
 use wire::Event;
 
 /// All orders and trades from the events of the cluster's loggers.

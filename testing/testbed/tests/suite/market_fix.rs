@@ -15,8 +15,8 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use testing::wait;
-use testing::wait::PATIENCE;
+use test_support::wait;
+use test_support::wait::PATIENCE;
 
 const BOOK: &str = "263=1|264=0|265=1|267=3|269=0|269=1|269=2|146=1|55=AMZN|";
 

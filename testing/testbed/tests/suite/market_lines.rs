@@ -72,7 +72,7 @@ fn a_feed_without_a_file_repeats_its_ring_and_hides_no_older_gap() {
 
 #[test]
 fn wireshark_recognises_moldudp64_without_errors() {
-    if !testing::skip::has("tshark (apt-get install tshark)", "tshark", &["--version"]) {
+    if !test_support::skip::has("tshark (apt-get install tshark)", "tshark", &["--version"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
@@ -84,7 +84,7 @@ fn wireshark_recognises_moldudp64_without_errors() {
     // A capture of raw IPv4 packets in the format of libpcap.
     let mut capture = [0xa1b2_c3d4_u32, 0x0004_0002, 0, 0, 1 << 16, 101].map(u32::to_le_bytes).concat();
     let (mut packets, mut messages) = (0, 0);
-    testing::wait::until("all messages arrive", || {
+    test_support::wait::until("all messages arrive", || {
         let mut keep = |_, datagram: &[u8]| {
             capture.extend(record(group, datagram));
             packets += 1;

@@ -6,10 +6,10 @@ use crate::support::PATIENCE;
 use launcher::LocalPlan;
 use node::Shutdown;
 use std::net::SocketAddr;
+use test_support::wait;
 use testbed::clients::abusive::{self, AbusiveClient, Behaviour};
 use testbed::clients::idle::{self, IdleClients};
 use testbed::load::{self, Pace, Plan, RunLength};
-use testing::wait;
 use wire::Nanos;
 
 const IDLE: u32 = 300;

@@ -13,7 +13,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use testing::wait;
+use test_support::wait;
 
 const REMEMBERED_IDS: usize = 1_024;
 const DOLLAR: i128 = 1_000_000;

@@ -281,7 +281,7 @@ impl Client {
 /// Sends bytes over an unauthenticated connection. The gateway must close it without a message.
 fn assert_connection_closed(address: SocketAddrV4, bytes: &[u8]) {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(test_support::wait::PATIENCE)).unwrap();
     stream.write_all(bytes).unwrap();
     let mut output = Vec::new();
     match stream.read_to_end(&mut output) {

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
-use testing::wait;
+use test_support::wait;
 use wire::SessionId;
 
 const CASES: usize = 40;
@@ -216,7 +216,7 @@ struct Ccxt(Child);
 
 impl Ccxt {
     fn start(http: &HttpClient) -> Option<Self> {
-        if !testing::skip::has("ccxt (pip install ccxt)", "python3", &["-c", "import ccxt"]) {
+        if !test_support::skip::has("ccxt (pip install ccxt)", "python3", &["-c", "import ccxt"]) {
             return None;
         }
         let package = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/python");

@@ -7,7 +7,7 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use testing::wait;
+use test_support::wait;
 
 /// Runs `lockstep` with these arguments and this standard input.
 fn lockstep(arguments: &[&str], input: &str) -> Output {

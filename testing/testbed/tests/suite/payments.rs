@@ -12,8 +12,8 @@ use std::net::SocketAddrV4;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
-use testing::ports::free_address;
-use testing::wait;
+use test_support::ports::free_address;
+use test_support::wait;
 
 const CALLER: &str = "0123456789abcdef0123456789abcdef";
 

@@ -2,7 +2,7 @@
 
 use crate::support::marketplace::Marketplace;
 use serde_json::json;
-use testing::wait;
+use test_support::wait;
 
 const IMMEDIATE_PAY_OUTS: &str = "[pay_out]\nafter = \"0d\"\n";
 const GUIDE: &str = include_str!("../../../../docs/guides/backup-and-restore.md");

@@ -14,10 +14,10 @@ use node::{Configuration, Shutdown};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use test_support::wait;
 use testbed::chaos::cluster_plan;
 use testbed::chaos::power_cut::PowerCuts;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use testing::wait;
 use wire::Incarnation;
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

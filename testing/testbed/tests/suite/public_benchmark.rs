@@ -23,7 +23,7 @@ fn refusal(harness: &[u8]) -> String {
 fn a_harness_that_queries_the_metadata_address_is_refused_with_the_reason() {
     let without_query = refusal(b"\x7fELF\0/proc/cpuinfo\0");
     if without_query.contains("this comparison needs") {
-        return testing::skip::skip(&format!("what its script asks for ({})", without_query.trim()));
+        return test_support::skip::skip(&format!("what its script asks for ({})", without_query.trim()));
     }
     assert!(without_query.contains("has no rival"), "{without_query}");
     let said = refusal(b"\x7fELF\0curl -s http://169.254.169.254/latest/meta-data\0");

@@ -8,9 +8,9 @@ use crate::support::marketplace::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
 use std::process::Command;
-use testing::ports::free_address;
-use testing::skip::{has, needs};
-use testing::wait;
+use test_support::ports::free_address;
+use test_support::skip::{has, needs};
+use test_support::wait;
 
 const PAGES: [&str; 7] = [
     "docs/start/trade.md",

@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use testing::skip::{has, needs};
+use test_support::skip::{has, needs};
 use wire::{Event, SessionId};
 
 /// The longest allowed silence of the exchange, in seconds. It is below two heartbeat intervals, the time that a client waits for a
@@ -170,7 +170,7 @@ fn quickfix_has_every_fill_of_the_log_after_a_stall_a_killed_gateway_refused_log
         seller
             .send("D", &format!("11=sale{fills}|55=AMZN|54=2|38={fills}|40=2|44=1.00|60=20260101-00:00:00|"));
         total += fills;
-        testing::wait::until("the fills are in the journal", || logged_fills(running).len() == total);
+        test_support::wait::until("the fills are in the journal", || logged_fills(running).len() == total);
     };
     let check = |broker: &mut Broker, running: &Cluster, when: &str| {
         let logged = logged_fills(running);

@@ -10,8 +10,8 @@ use exchange_config::ExchangeConfiguration as _;
 use node::Clock;
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
+use test_support::wait;
 use testbed::wallet::NO_RATE_LIMITS;
-use testing::wait;
 use wire::Nanos;
 
 const DAY: i64 = 86_400;

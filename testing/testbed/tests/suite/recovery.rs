@@ -2,7 +2,7 @@
 
 use crate::support::hosts::Hosts;
 use rustix::process::Signal;
-use testing::wait;
+use test_support::wait;
 
 const ACCEPT: &str = " --accept-loss --by anna --why fire";
 

@@ -11,9 +11,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use test_support::wait;
 use testbed::cluster::other_site::OtherSite;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use testing::wait;
 
 /// All messages of a journal.
 fn messages(dir: &Path) -> Vec<Vec<u8>> {

@@ -13,7 +13,7 @@ use exchange_frontend::credentials::{HashingCost, line};
 use launcher::{LocalPlan, log_of, token_of};
 use node::Configuration;
 use serde_json::json;
-use testing::wait;
+use test_support::wait;
 
 const PASSWORD: &str = "554=correct horse|";
 

@@ -44,7 +44,7 @@ impl Drop for Sample {
 
 #[test]
 fn the_sample_client_trades_and_receives_missed_reports_after_it_was_killed() {
-    if !testing::skip::has_python() {
+    if !test_support::skip::has_python() {
         return;
     }
     let more =

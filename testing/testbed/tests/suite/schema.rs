@@ -5,8 +5,8 @@ use crate::support::Cluster;
 use crate::support::web::HttpClient;
 use launcher::{LocalPlan, token_of};
 use std::process::Command;
-use testing::skip::{has, needs};
-use testing::wait;
+use test_support::skip::{has, needs};
+use test_support::wait;
 
 /// A valid request can still violate a rule of the exchange, or exceed a limit of rate or size. A batch or bulk is answered though some of its
 /// requests are malformed. The schema does not say which operations of a group need ids, nor that an order needs

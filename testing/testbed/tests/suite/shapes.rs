@@ -205,7 +205,7 @@ fn up_starts_after_a_crash_of_the_machine_or_names_the_command_and_refuses_to_ru
                 std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).map_or(0, Iterator::count);
             tasks <= 1
         };
-        testing::wait::until("the nodes have ended", || children.iter().all(has_ended));
+        test_support::wait::until("the nodes have ended", || children.iter().all(has_ended));
         drop(up);
         let mut command = installed.command(&["up"]);
         let mut up =

@@ -8,8 +8,8 @@ use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use std::path::Path;
 use std::process::Command;
+use test_support::ports::free_address;
 use testbed::cluster::other_site::OtherSite;
-use testing::ports::free_address;
 
 /// Any command that fails ends the test. Questions are answered, and background jobs end with the shell.
 const PRELUDE: &str = r#"

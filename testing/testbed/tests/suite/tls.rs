@@ -14,7 +14,7 @@ use serde_json::json;
 use std::io::{Read, Write};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
-use testing::wait;
+use test_support::wait;
 
 /// A certificate authority for all nodes and clients, as in a small venue.
 pub(crate) struct Authority {

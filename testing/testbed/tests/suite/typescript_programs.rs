@@ -4,7 +4,7 @@ use crate::client_packages::start_market;
 use crate::manual::repository;
 use crate::support::browser::Browser;
 use std::process::Command;
-use testing::skip::has;
+use test_support::skip::has;
 
 fn has_packages() -> bool {
     let jest = repository().join("clients/typescript/node_modules/.bin/jest");

@@ -6,8 +6,8 @@ use launcher::{LocalPlan, token_of};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use test_support::wait;
 use testbed::wallet::NO_RATE_LIMITS;
-use testing::wait;
 
 /// The trading account of the web node's key, behind that of the only client.
 const TREASURY: &str = "2";

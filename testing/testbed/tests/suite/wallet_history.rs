@@ -8,7 +8,7 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 fn post(key: &WalletKey, path: &str, body: &Value) -> Value {
     let answer = key.request("POST", path, body);

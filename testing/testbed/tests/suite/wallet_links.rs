@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use test_support::wait;
 use testbed::wallet::{COORDINATORS_TOKEN, NO_RATE_LIMITS, start_clusters};
-use testing::wait;
 
 const OPERATOR: [&str; 7] = ["--by", "test", "--why", "test", "--yes", "--patience", "60"];
 /// The trading account of the web node's participant.

@@ -5,7 +5,7 @@ use crate::support::wallet::{self, TREASURY, WalletKey, dollars, position, terms
 use crate::support::web::WebSocketClient;
 use launcher::LocalPlan;
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 const REFERENCE: &str = "abababababababababababababababab";
 const TRANSFER: &str = "/balance_transfer";

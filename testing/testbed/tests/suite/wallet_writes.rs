@@ -10,8 +10,8 @@ use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;
+use test_support::wait;
 use testbed::wallet::NO_RATE_LIMITS;
-use testing::wait;
 
 /// The participant of the first web node's key, and its trading account.
 const SHOP: &str = "2";

@@ -17,8 +17,8 @@ use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use test_support::wait;
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
-use testing::wait;
 use web::ExchangeState;
 use wire::{Event, Nanos, SessionId};
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use testing::wait;
+use test_support::wait;
 use tungstenite::protocol::frame::coding::CloseCode;
 use tungstenite::{Message, client};
 
@@ -247,7 +247,7 @@ fn orders_can_be_entered_over_a_websocket() {
 /// Sends a request as it is, with the rest of a head, and returns everything that comes back.
 fn raw(client: &HttpClient, request: &str) -> String {
     let mut stream = TcpStream::connect(client.address).unwrap();
-    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(test_support::wait::PATIENCE)).unwrap();
     let token = client.token.as_deref().unwrap_or_default();
     let head = format!("{request}Host: here\r\nConnection: close\r\nAuthorization: Bearer {token}\r\n\r\n");
     // The server may have answered and closed before everything is sent.
@@ -291,7 +291,7 @@ fn input_beyond_the_limits_is_refused_with_a_description() {
     // A closed WebSocket is answered, and a message that is too long says so.
     let open = || {
         let stream = TcpStream::connect(trader.address).unwrap();
-        stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(test_support::wait::PATIENCE)).unwrap();
         client(format!("ws://{}/v1/stream", trader.address), stream).unwrap().0
     };
     let mut closed = open();

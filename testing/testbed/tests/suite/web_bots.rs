@@ -12,7 +12,7 @@ use node::Configuration;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
-use testing::wait;
+use test_support::wait;
 use wire::Event;
 
 const HIGH_RATES: &str = "[web]\nmax_rate = 100000\nmax_key_rate = 100000\n";

@@ -6,7 +6,7 @@ use crate::web_api::{Exchange, buy, code, exchange};
 use crate::web_bots::{batch, list, place};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 /// Longer than any test.
 const HOUR_MS: u64 = 3_600_000;

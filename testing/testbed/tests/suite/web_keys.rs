@@ -8,7 +8,7 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 /// Two web nodes. Each has a session for the same token of participant 2, and a trusted one.
 pub(crate) fn start() -> Cluster {

@@ -5,7 +5,7 @@ use crate::web_api::{buy, code, exchange, order_id};
 use crate::web_bots::{place, sell, with};
 use node::Shutdown;
 use serde_json::{Value, json};
-use testing::wait;
+use test_support::wait;
 
 fn trade(trader: &HttpClient, price: &str) {
     place(trader, &buy(price, "1"));

@@ -5,7 +5,7 @@ use crate::support::hosts::{Hosts, text_of};
 use node::Clock;
 use rustix::process::Signal;
 use std::time::Duration;
-use testing::wait;
+use test_support::wait;
 use wire::Nanos;
 
 const DAY: i64 = 86_400;

@@ -15,10 +15,10 @@ use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use rustix::process::Signal;
 use std::path::{Path, PathBuf};
+use test_support::wait;
 use testbed::chaos::cluster_plan;
 use testbed::cluster::checker_inputs;
 use testbed::load::{self, Files, Pace, Plan, RunLength, fix_addresses};
-use testing::wait;
 use wire::Nanos;
 
 const FAILOVER: &str = "600ms";

@@ -1,7 +1,7 @@
 //! Many positions in one contract, and many contracts.
 
 use super::*;
-use testing::allocations;
+use test_support::allocations;
 
 /// Test builds audit every account after each command, so `lockstep bench pauses --positions` covers the large case.
 #[test]

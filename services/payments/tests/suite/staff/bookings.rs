@@ -2,7 +2,7 @@
 
 use super::{World, with_databases};
 use payments::database::Value;
-use testing::wait;
+use test_support::wait;
 
 /// Another program's sale of 500.00, and a refund of 30.00 that the bank paid.
 const REPORT: &str = "balance_transaction_id,created_utc,currency,gross,fee,net,reporting_category,source_id\n\

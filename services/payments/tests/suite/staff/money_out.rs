@@ -2,7 +2,7 @@
 
 use super::{World, send, with_databases};
 use serde_json::{Value as Json, json};
-use testing::wait;
+use test_support::wait;
 
 const SETTINGS: &str = "[pay_out]\nafter = \"0d\"\n[commission]\naccount = \"market\"\nshare = \"10%\"";
 

@@ -2,7 +2,7 @@
 
 use super::{PASSWORD, TOKEN, World, send};
 use crate::support::world::{OTHER_TOKEN, free_address};
-use testing::wait;
+use test_support::wait;
 
 const NEW_TOKEN: &str = "new-0000000000000000000000000000";
 

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 pub(crate) const DAY: i64 = 86_400;
 pub(crate) const KEY: &str = "sk_test_1";

@@ -45,7 +45,7 @@ impl Server {
 
     /// Starts a server with further settings, and with these files, given by name and content, in its directory.
     pub(crate) fn start_with(port: u16, settings: &[&str], files: &[(&str, &str)]) -> Option<Self> {
-        let programs = testing::postgresql::programs()?;
+        let programs = test_support::postgresql::programs()?;
         let home = tempfile::tempdir().unwrap();
         if is_root() {
             std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
@@ -77,7 +77,7 @@ impl Server {
             .arg(&data)
             .current_dir(home.path());
         let server = Self { home, port, process: postgres.spawn().unwrap() };
-        testing::wait::until("PostgreSQL starts", || {
+        test_support::wait::until("PostgreSQL starts", || {
             payments::database::Connection::open(&server.address()).is_ok()
         });
         Some(server)

@@ -1,8 +1,8 @@
 //! A network of a test's own, in which it has an address that is not loopback.
 
 use std::process::Command;
-use testing::own_process;
-use testing::skip::{has, needs};
+use test_support::own_process;
+use test_support::skip::{has, needs};
 
 /// The second address of the test's network.
 pub(crate) const OTHER_HOST: &str = "192.0.2.1";

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 
 pub(crate) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 /// The token of a second caller.
@@ -18,7 +18,7 @@ pub(crate) const HOOK_SECRET: &str = "hook";
 
 /// An address that is reserved for a process which is about to start.
 pub(crate) fn free_address() -> String {
-    testing::ports::free_address().to_string()
+    test_support::ports::free_address().to_string()
 }
 
 pub(crate) fn json_of(response: &Response) -> Value {

@@ -17,7 +17,7 @@ use wire::command::Tick;
 use wire::frame::{self, Origin};
 use wire::*;
 
-pub(crate) const TIMEOUT: Duration = testing::wait::PATIENCE;
+pub(crate) const TIMEOUT: Duration = test_support::wait::PATIENCE;
 /// The key of clusters that have one.
 pub(crate) const KEY: Key = Key::new([7; 32]);
 

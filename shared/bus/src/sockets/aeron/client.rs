@@ -329,7 +329,7 @@ mod tests {
     #[test]
     fn messages_of_the_driver_that_the_library_does_not_know_are_skipped() {
         let Ok(program) = MediaDriver::find() else {
-            return testing::skip::skip(testing::skip::needs::AERON);
+            return test_support::skip::skip(test_support::skip::needs::AERON);
         };
         let driver = MediaDriver::start(&program).unwrap();
         let mut client = Client::open(driver.directory().display().to_string()).unwrap();

@@ -13,7 +13,7 @@ use wire::Nanos;
 
 pub(crate) const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 /// Limit on the duration of a test, far above what any of them takes.
-const TIME_LIMIT: Nanos = Nanos(testing::wait::PATIENCE.as_nanos() as u64);
+const TIME_LIMIT: Nanos = Nanos(test_support::wait::PATIENCE.as_nanos() as u64);
 
 pub(crate) struct Clock(Instant);
 
@@ -32,7 +32,7 @@ impl Clock {
 
 /// A group for one test: the system chooses a free port, and the port determines the address, an odd one.
 pub(crate) fn group() -> SocketAddrV4 {
-    let port = testing::ports::free_port();
+    let port = test_support::ports::free_port();
     let [high, low] = port.to_be_bytes();
     SocketAddrV4::new(Ipv4Addr::new(239, 255, high, low | 1), port)
 }

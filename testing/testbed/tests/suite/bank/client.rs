@@ -8,7 +8,7 @@ use rand::seq::index::sample;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use testing::wait;
+use test_support::wait;
 
 /// The accounts are named `a0`, `a1` and so on.
 pub(super) const ACCOUNTS: usize = 6;

@@ -12,8 +12,8 @@ use cluster::Role;
 use launcher::{LocalCluster, LocalPlan};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use test_support::wait;
 use testbed::chaos::health::{self, EndedProcesses};
-use testing::wait;
 
 const CLIENTS: u64 = 4;
 /// Invocations and answers between a kill and the restart, and after the restart.

@@ -6,7 +6,7 @@ use super::installation::{Installation, address_in};
 use crate::support::web::HttpClient;
 use archive::SnapshotStore;
 use serde_json::{Value, json};
-use testing::wait::PATIENCE;
+use test_support::wait::PATIENCE;
 
 /// An exchange and a service whose engines serve metrics, and whose upgrade has a last step.
 const SAMPLES_WITH_OLD_RULES: [&str; 2] = ["0.5.0", "kv-0.3.0"];

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
-use testing::wait::Deadline;
+use test_support::wait::Deadline;
 use toml::Table;
 
 /// The files of a sample that can contain addresses.
@@ -185,7 +185,7 @@ fn move_addresses(value: &mut toml::Value, moved: &mut BTreeMap<SocketAddrV4, So
         (_, toml::Value::Array(array)) => array.iter_mut().for_each(|value| move_addresses(value, moved)),
         (Some(old), toml::Value::String(text)) => {
             let new = moved.entry(old).or_insert_with(|| {
-                let port = testing::ports::free_port();
+                let port = test_support::ports::free_port();
                 // No other test has this port, so none has a group that is named after it.
                 let [high, low] = port.to_be_bytes();
                 let ip = if old.ip().is_multicast() { Ipv4Addr::new(239, 255, high, low) } else { *old.ip() };

@@ -44,7 +44,7 @@ impl Sample {
 }
 
 fn has_tar() -> bool {
-    testing::skip::has("GNU tar (apt-get install tar)", "tar", &["--xattrs-include=user.*", "--version"])
+    test_support::skip::has("GNU tar (apt-get install tar)", "tar", &["--xattrs-include=user.*", "--version"])
 }
 
 #[test]

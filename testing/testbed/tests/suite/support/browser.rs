@@ -1,7 +1,7 @@
 //! A real browser, driven by the packages of `services/web/page`.
 
 use std::path::{Path, PathBuf};
-use testing::skip::{needs, skip};
+use test_support::skip::{needs, skip};
 
 /// What drives it.
 pub(crate) struct Browser {

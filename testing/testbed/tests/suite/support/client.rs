@@ -5,7 +5,7 @@ use node::Clock;
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
 use std::time::Duration;
-use testing::wait;
+use test_support::wait;
 
 /// A connection, with or without TLS.
 pub(crate) trait Stream: Read + Write {}

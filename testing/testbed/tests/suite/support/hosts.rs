@@ -12,7 +12,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output};
-use testing::wait;
+use test_support::wait;
 
 /// Timeouts for a busy machine, and limits for little memory.
 const SETTINGS: &str = r#"
@@ -188,7 +188,7 @@ impl Hosts {
         let text = std::fs::read_to_string(self.path("cluster.toml")).unwrap();
         // With other ports and data, the restore neither hears the followers nor moves their files.
         let status = self.configuration.streams.status;
-        let elsewhere = format!("{}:{}", status.ip(), testing::ports::free_address().port());
+        let elsewhere = format!("{}:{}", status.ip(), test_support::ports::free_address().port());
         let text =
             text.replace(&status.to_string(), &elsewhere).replace("data = \"data\"", "data = \"restored\"");
         std::fs::write(self.path("restore.toml"), text).unwrap();

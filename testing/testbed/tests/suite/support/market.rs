@@ -124,7 +124,7 @@ pub(crate) fn fetch_state(
 ) -> (Vec<u8>, u64) {
     let session: [u8; SESSION_LEN] = feed.session(configuration).to_bytes();
     let mut stream = TcpStream::connect(publisher.address).unwrap();
-    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(test_support::wait::PATIENCE)).unwrap();
     let login = [b"\x00\x2fL" as &[u8], b"anyone", b"no secrets", &session, b"                   1"].concat();
     stream.write_all(&login).unwrap();
     let mut blocks = Vec::new();

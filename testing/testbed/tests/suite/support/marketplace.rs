@@ -9,8 +9,8 @@ use std::io::Write;
 use std::net::{SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use testing::ports::free_address;
-use testing::wait;
+use test_support::ports::free_address;
+use test_support::wait;
 
 const CALLER: &str = "0123456789abcdef0123456789abcdef";
 const DAY_SECONDS: i64 = 86_400;

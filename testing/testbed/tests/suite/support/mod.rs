@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// The limit of every wait, for the product's interfaces.
-pub(crate) const PATIENCE: wire::Nanos = wire::Nanos(testing::wait::PATIENCE.as_nanos() as u64);
+pub(crate) const PATIENCE: wire::Nanos = wire::Nanos(test_support::wait::PATIENCE.as_nanos() as u64);
 
 /// A running cluster. It is killed on drop. It must live in the thread of its test, since the nodes end with the thread that started them.
 pub(crate) struct Cluster {
@@ -77,7 +77,7 @@ impl Cluster {
 
 /// Whether the programs that the commands of the manual use are installed. Skips the test if not.
 pub(crate) fn has_tools_of_manual() -> bool {
-    use testing::skip::{has, has_python, needs};
+    use test_support::skip::{has, has_python, needs};
     has(needs::CURL, "curl", &["--version"]) && has_python()
 }
 

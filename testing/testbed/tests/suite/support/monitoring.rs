@@ -25,7 +25,7 @@ fn used_metrics() -> BTreeSet<String> {
 pub(crate) fn has_metrics(node: &node::NodeEntry, beginning: &str) {
     let used: Vec<_> = used_metrics().into_iter().filter(|name| name.starts_with(beginning)).collect();
     assert!(!used.is_empty(), "{beginning}");
-    testing::wait::until(&format!("{} has {used:?}", node.name), || {
+    test_support::wait::until(&format!("{} has {used:?}", node.name), || {
         let text = get(node.metrics.unwrap(), "/metrics").unwrap_or_default().1;
         used.iter().all(|name| samples(&text).any(|sample| sample.name == name))
     });

@@ -7,7 +7,7 @@ use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use testing::wait;
+use test_support::wait;
 
 /// The trading account of that participant.
 pub(crate) const TREASURY: &str = "2";

@@ -2,7 +2,7 @@
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
-use testing::wait::{self, PATIENCE};
+use test_support::wait::{self, PATIENCE};
 use tungstenite::{Message, WebSocket, client};
 
 /// The most pings while a message is awaited.

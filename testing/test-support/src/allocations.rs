@@ -1,7 +1,7 @@
 //! An allocator that counts, for tests of paths that must not allocate.
 //!
 //! ```
-//! # use testing::allocations::{self, CountingAllocator};
+//! # use test_support::allocations::{self, CountingAllocator};
 //! #[global_allocator]
 //! static ALLOCATOR: CountingAllocator = CountingAllocator;
 //!

@@ -27,7 +27,7 @@ class FeeTier(TypedDict):
 
 
 class ListContract(TypedDict):
-    """Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. Needs rules 10."""
+    """Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap."""
 
     cap: str  #: The highest final price, such as "1".
     currency: str  #: The asset in which it is paid.
@@ -94,7 +94,7 @@ class AdminClient(Transport):
     """Lists, ends and settles contracts. It takes the `admin` addresses of web nodes, and an operator's key as the token."""
 
     def list_contract(self, body: ListContract) -> Outcome:
-        """Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. Needs rules 10."""
+        """Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap."""
         return cast("Outcome", self._call("listContract", "POST", "/admin/v1/contracts", body=body))
 
     def end_contract(self, body: EndContract) -> Outcome:

@@ -77,8 +77,8 @@ class BalanceTransfer(TypedDict):
     code: NotRequired[int | None]  #: A number for the client's own use.
     currency: str  #: The currency code.
     from_account: str  #: The debit account. It belongs to the key's owner.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
-    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
+    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     to_account: str  #: The credit account.
     to_cluster: NotRequired[str | None]  #: The cluster of `to_account`, for a cross-cluster transfer.
     transaction_id: str  #: The request's id, used as its idempotency key: up to 128 bytes.
@@ -476,8 +476,8 @@ class LegsTransfer(TypedDict):
     code: NotRequired[int | None]  #: A number for the client's own use.
     currency: str  #: The currency code.
     legs: list[Leg]  #: The debits and credits, which must sum to zero.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
-    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
+    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     transaction_id: str  #: The request's id, used as its idempotency key.
     value_date: NotRequired[Time | None]
 
@@ -559,7 +559,7 @@ class NewAccount(TypedDict):
     """A new account."""
 
     account: str  #: The account's name: up to 128 bytes, and not only digits.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
     transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key.
 
 
@@ -579,8 +579,8 @@ class NewHold(TypedDict):
     code: NotRequired[int | None]  #: A number for the client's own use.
     currency: str  #: The currency code.
     from_account: str  #: The debit account. It belongs to the key's owner.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
-    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
+    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     timeout: NotRequired[int | None]  #: Seconds until the hold expires and its money is released. Default: no expiry.
     to_account: str  #: The credit account.
     transaction_id: str  #: The request's id, used as its idempotency key.
@@ -646,8 +646,8 @@ class NewReversal(TypedDict):
     """A reversal. `code` and `reference` default to those of the original transfer."""
 
     code: NotRequired[int | None]  #: A number for the client's own use.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
-    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
+    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     value_date: NotRequired[Time | None]
 
 
@@ -862,8 +862,8 @@ class ReversalOf(TypedDict):
     """The transfer that is reversed."""
 
     code: NotRequired[int | None]  #: A number for the client's own use.
-    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6.
-    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes.
+    metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log.
+    reference: NotRequired[str | None]  #: A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes.
     transaction_id: str  #: The id of the transfer to reverse.
     value_date: NotRequired[Time | None]
 

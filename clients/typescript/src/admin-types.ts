@@ -23,7 +23,7 @@ export interface FeeTier {
   takerFee: Decimal;
 }
 
-/** Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. Needs rules 10. */
+/** Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
 export interface ListContract {
   /** The highest final price, such as "1". */
   cap: string;

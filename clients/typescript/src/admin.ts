@@ -5,7 +5,7 @@ import type * as api from './admin-types.js';
 
 /** Lists, ends and settles contracts. It takes the `admin` addresses of web nodes, and an operator's key as the token. */
 export class AdminClient extends Transport {
-  /** Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. Needs rules 10. */
+  /** Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
   listContract(body: api.ListContract, options?: CallOptions): Promise<api.Outcome> {
     return this.call({ name: 'listContract', method: 'POST', path: `/admin/v1/contracts`, body }, options);
   }

@@ -95,9 +95,9 @@ export interface BalanceTransfer {
   currency: string;
   /** The debit account. It belongs to the key's owner. */
   from_account: string;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
-  /** A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes. */
+  /** A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes. */
   reference?: string | null;
   /** The credit account. */
   to_account: string;
@@ -589,9 +589,9 @@ export interface LegsTransfer {
   currency: string;
   /** The debits and credits, which must sum to zero. */
   legs: Array<Leg>;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
-  /** A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes. */
+  /** A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes. */
   reference?: string | null;
   /** The request's id, used as its idempotency key. */
   transaction_id: string;
@@ -708,7 +708,7 @@ export interface Movements {
 export interface NewAccount {
   /** The account's name: up to 128 bytes, and not only digits. */
   account: string;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
   /** The request's id, used as its idempotency key. */
   transaction_id?: string | null;
@@ -736,9 +736,9 @@ export interface NewHold {
   currency: string;
   /** The debit account. It belongs to the key's owner. */
   from_account: string;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
-  /** A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes. */
+  /** A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes. */
   reference?: string | null;
   /** Seconds until the hold expires and its money is released. Default: no expiry. */
   timeout?: number | null;
@@ -828,9 +828,9 @@ export interface NewOrder {
 export interface NewReversal {
   /** A number for the client's own use. */
   code?: number | null;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
-  /** A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes. */
+  /** A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes. */
   reference?: string | null;
   value_date?: Time | null;
 }
@@ -1134,9 +1134,9 @@ export interface ResultingBalance {
 export interface ReversalOf {
   /** A number for the client's own use. */
   code?: number | null;
-  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. Requires rules version 6. */
+  /** Client-defined key-value pairs, up to 1,024 bytes as JSON. They cannot be erased from the log. */
   metadata?: Record<string, unknown> | null;
-  /** A client-defined reference: a UUID, 32 hexadecimal digits or, since rules version 7, any text up to 128 bytes. */
+  /** A client-defined reference: a UUID, 32 hexadecimal digits, or any text up to 128 bytes. */
   reference?: string | null;
   /** The id of the transfer to reverse. */
   transaction_id: string;

@@ -97,8 +97,7 @@ impl Market {
             }
             Ok(EventData::TradeBusted(body)) => self.trades.change(&body.trade, TradeStatus::Busted),
             Ok(EventData::TradeCorrected(body)) => self.trades.change(&body.trade, TradeStatus::Corrected),
-            Ok(_) => None,
-            Err(_) => {
+            _ => {
                 if let Some(instrument) = removed_contract(event) {
                     self.candles.close_all(instrument, closed);
                 }

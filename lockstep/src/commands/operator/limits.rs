@@ -289,10 +289,7 @@ mod tests {
     #[test]
     fn the_table_shows_how_full_each_limit_is() {
         let usage = [LimitUsage { name: "sessions".into(), used: 3_500, value: 4_096 }];
-        assert!(
-            table(&usage).contains("sessions               3500       4096    85 %"),
-            "{}",
-            table(&usage)
-        );
+        let table = table(&usage);
+        assert!(table.starts_with("LIMIT     USED  OF    FULL\nsessions  3500  4096  85 %\n"), "{table}");
     }
 }

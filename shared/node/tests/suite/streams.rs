@@ -232,8 +232,8 @@ fn frames_take_the_acknowledgement_of_their_thread_along() {
     assert_eq!(receive_up_to(2), None);
     // Several datagrams do not wait, and take the waiting one with them.
     publish(1);
-    publish(400);
-    assert_eq!(receive_up_to(403), None);
+    publish(1_000);
+    assert_eq!(receive_up_to(1_003), None);
     assert_eq!(receive(&mut acks, 2), [1, 3].map(|seq| ack(seq).to_bytes()));
 
     cluster.log.durability = Durability::Synced;

@@ -67,6 +67,10 @@ impl Workload for Clients {
     /// Executes a frame. A command that makes engines panic is left out, as it is once the operator has
     /// quarantined it.
     fn execute(replica: &mut Replica<Exchange>, frame: &Frame<'_>) -> Result<(), Divergence> {
+        if matches!(frame.command(), Ok(Command::SetPhase(_))) && { frame.header().source } != wire::OPERATORS
+        {
+            simulator::trace::count("step of the calendar");
+        }
         let poisonous = matches!(frame.command(), Ok(Command::NewOrder(order)) if is_poison({ order.cl_ord_id }.as_bytes()));
         if poisonous {
             let mut try_out = replica.clone();
@@ -79,10 +83,6 @@ impl Workload for Clients {
     }
 
     fn record_command(record: &mut Record, frame: &Frame<'_>) {
-        if matches!(frame.command(), Ok(Command::SetPhase(_))) && { frame.header().source } != wire::OPERATORS
-        {
-            simulator::trace::count("step of the calendar");
-        }
         record.handle_command(frame);
     }
 

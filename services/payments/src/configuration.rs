@@ -195,12 +195,21 @@ impl Configuration {
         Ok((settings, secrets))
     }
 
+    /// The value of `pay_out.callers`.
+    pub(crate) fn pay_out_callers(&self) -> Option<&[String]> {
+        self.pay_out.as_ref()?.callers.as_deref()
+    }
+
     /// Checks that the secrets file has the callers and the staff on which these settings rely.
     pub(crate) fn check_references(&self, secrets: &Secrets) -> anyhow::Result<()> {
         let file = self.secrets.display();
         if let Some(unknown) = self.admin_callers.iter().find(|name| !secrets.callers.contains_key(*name)) {
             anyhow::bail!("admin_callers names {unknown}, who is not in [callers] of {file}");
         }
+        anyhow::ensure!(
+            self.pay_out.is_none() || self.pay_out_callers().is_some() || secrets.callers.len() <= 1,
+            "{file} has several callers, so say which of them may pay sellers out: add `callers = [\"NAME\"]` to [pay_out]"
+        );
         anyhow::ensure!(
             self.staff.is_none() || !secrets.staff.is_empty(),
             "{file}: there is no member of staff for the address `staff`: `lockstep payments credential NAME` makes a line for [staff]"

@@ -19,6 +19,8 @@ pub(crate) struct Caller {
     pub(crate) name: String,
     /// Whether this caller may read and change other callers' payments.
     pub(crate) is_admin: bool,
+    /// Whether `pay_out.callers` names this caller, or `None` without that key.
+    is_named_for_pay_outs: Option<bool>,
 }
 
 impl Caller {
@@ -47,8 +49,11 @@ fn hash(token: &str) -> Vec<u8> {
 impl Logins {
     /// Fails if the pages for staff are enabled and a member's entry is invalid.
     pub(crate) fn new(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<Self> {
-        let caller =
-            |name: &String| Caller { name: name.clone(), is_admin: settings.admin_callers.contains(name) };
+        let caller = |name: &String| Caller {
+            name: name.clone(),
+            is_admin: settings.admin_callers.contains(name),
+            is_named_for_pay_outs: settings.pay_out_callers().map(|names| names.contains(name)),
+        };
         let callers = secrets.callers.iter().map(|(name, token)| (hash(token), caller(name))).collect();
         let staff = if settings.staff.is_some() { Staff::new(&secrets.staff) } else { Ok(Staff::default()) };
         let staff = staff.map_err(|reason| anyhow::anyhow!("{}: {reason}", settings.secrets.display()))?;
@@ -57,6 +62,12 @@ impl Logins {
 
     pub(crate) fn caller(&self, token: &str) -> Option<&Caller> {
         self.callers.get(&hash(token))
+    }
+
+    /// Whether this caller may link a seller to the provider, read a seller's account, and pay a seller out.
+    /// Sellers belong to no caller, so this covers all of them.
+    pub(crate) fn may_act_for_sellers(&self, caller: &Caller) -> bool {
+        caller.is_admin || caller.is_named_for_pay_outs.unwrap_or(!self.is_shared)
     }
 }
 

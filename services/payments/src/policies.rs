@@ -15,10 +15,11 @@ const LONGEST: Duration = Duration::from_secs(180 * 24 * 3600);
 #[serde(deny_unknown_fields)]
 pub struct PayOutEntry {
     after: String,
-    /// The callers that may request pay-outs. If unset, all may.
-    callers: Option<Vec<String>>,
+    /// The callers that may act for sellers, beside `admin_callers`. A sole caller need not be named.
+    pub(crate) callers: Option<Vec<String>>,
     /// How much a seller can use immediately of its sales in the most recent period of length `after`.
-    /// Proceeds above this limit are held back for that period. If unset, nothing is held back.
+    /// Proceeds above this limit are held back for that period. The default is 0, because a seller could
+    /// otherwise transfer card money to another account, and withdraw it from there at once.
     held_above: Option<String>,
 }
 
@@ -91,14 +92,12 @@ impl CommissionPolicy {
     }
 }
 
-/// Who may request pay-outs, and when money becomes payable.
+/// When money becomes payable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayOutPolicy {
     /// How long money from buyers must stay in the wallet before it can be paid out.
     pub after: Duration,
-    /// The callers that may request pay-outs. `None` allows all.
-    pub callers: Option<Vec<String>>,
-    /// The hold-back policy. `None` if sellers can use all their proceeds immediately.
+    /// The hold-back policy. `None` if `after` is zero.
     pub hold_back: Option<HoldBack>,
 }
 
@@ -169,8 +168,9 @@ impl Policies {
                 above.is_none() || !after.is_zero(),
                 "pay_out.held_above needs a time in pay_out.after: until then the money is held back"
             );
-            let hold_back = above.map(|above| HoldBack { above, after });
-            Ok::<_, anyhow::Error>(PayOutPolicy { after, callers: entry.callers.clone(), hold_back })
+            let hold_back =
+                (!after.is_zero()).then(|| HoldBack { above: above.unwrap_or(Amount::ZERO), after });
+            Ok::<_, anyhow::Error>(PayOutPolicy { after, hold_back })
         });
         let commission = commission.map(|entry| {
             let share = Share::parse(&entry.share).context("commission.share")?;

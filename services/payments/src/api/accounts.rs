@@ -146,7 +146,7 @@ pub(super) async fn show_account(
     headers: HeaderMap,
     Path(account): Path<String>,
 ) -> Result<Response, Problem> {
-    api.caller(&headers)?;
+    api.sellers_caller(&headers)?;
     let name = account.clone();
     let read = move |connection: &mut Connection| {
         Ok::<_, DatabaseError>((

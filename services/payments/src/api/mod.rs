@@ -76,19 +76,24 @@ impl Api {
         })
     }
 
-    /// Authenticates the caller, and checks that it may request pay-outs and onboard sellers.
-    fn pay_out_caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
+    /// Authenticates the caller, and checks that it may act for sellers.
+    fn sellers_caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
         let caller = self.caller(headers)?;
-        let Some(policy) = &self.app.policies.pay_out else {
-            let detail = "the service pays nothing out: its configuration has no [pay_out]";
-            return Err(Problem::new(StatusCode::FORBIDDEN, "payOutsDisabled", detail));
-        };
-        if policy.callers.as_ref().is_some_and(|callers| !callers.contains(&caller.name)) {
-            let detail =
-                "this caller may not ask for pay-outs: see pay_out.callers of the service's configuration";
+        if !self.logins.current().may_act_for_sellers(&caller) {
+            let detail = "this caller may not act for sellers: add it to pay_out.callers or admin_callers of the service's configuration";
             return Err(Problem::new(StatusCode::FORBIDDEN, "notPermitted", detail));
         }
         Ok(caller)
+    }
+
+    /// Authenticates the caller, and checks that it may request pay-outs and onboard sellers.
+    fn pay_out_caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
+        if self.app.policies.pay_out.is_none() {
+            self.caller(headers)?;
+            let detail = "the service pays nothing out: its configuration has no [pay_out]";
+            return Err(Problem::new(StatusCode::FORBIDDEN, "payOutsDisabled", detail));
+        }
+        self.sellers_caller(headers)
     }
 
     /// Runs a database read and returns its result as a JSON response.

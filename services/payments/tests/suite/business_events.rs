@@ -1,7 +1,7 @@
 //! Ordinary business events against a provider with Stripe's rules: other programs and callers, failed refunds, the
 //! dashboard, connected accounts, and restored backups. Each ends with the wallet and the database in agreement.
 
-use crate::support::world::{OTHER_TOKEN, World, amount, json_of, pause};
+use crate::support::world::{OTHER_TOKEN, PAY_OUT_CALLERS, World, amount, json_of, pause};
 use payments::database::Connection;
 use serde_json::{Value, json};
 use test_support::wait::Deadline;
@@ -228,6 +228,40 @@ async fn callers_touch_neither_the_services_accounts_nor_each_others_payments() 
     world.restart(1);
     world.get("/v1/checkouts").await;
     assert_eq!(world.as_other("POST", "/v1/payments/c-1-0/refunds", &refund).await.0, 201);
+}
+
+#[tokio::test]
+async fn of_several_callers_only_named_ones_link_read_and_pay_out_sellers() {
+    let mut world = start(PAY_OUTS).await;
+    world.sell("c-1", "alice", "100.00", Value::Null).await;
+    world.stop(1);
+    world.edit("payments.toml", |text| text.replace(PAY_OUT_CALLERS, ""));
+    for command in ["check", "serve"] {
+        let output = world.run(&[command]);
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(!output.status.success() && text.contains("callers = [\"NAME\"]"), "{command}: {text}");
+    }
+
+    let link =
+        json!({"return_url": "https://shop.example/done", "refresh_url": "https://shop.example/again"});
+    let pay_out = json!({"pay_out_id": "p-1", "account": "alice", "amount": "5.00", "currency": "EUR", "destination": "ba_1"});
+    let statuses = async |world: &World| {
+        [
+            world.as_other("GET", "/v1/accounts/alice", &Value::Null).await.0,
+            world.as_other("POST", "/v1/pay-outs", &pay_out).await.0,
+            world.as_other("POST", "/v1/accounts/alice/onboarding", &link).await.0,
+        ]
+    };
+    world.edit("payments.toml", |text| format!("{text}callers = [\"shop\"]\n"));
+    world.restart(1);
+    world.get("/v1/accounts/alice").await;
+    assert_eq!(statuses(&world).await, [403; 3]);
+
+    world.stop(1);
+    world.edit("payments.toml", |text| format!("admin_callers = [\"other\"]\n{text}"));
+    world.restart(1);
+    world.get("/v1/accounts/alice").await;
+    assert_eq!(statuses(&world).await, [200, 201, 201]);
 }
 
 #[tokio::test]

@@ -75,7 +75,7 @@ async fn a_pay_out_ends_as_the_bank_decides_and_the_wallet_follows() {
 
 #[tokio::test]
 async fn money_from_buyers_leaves_only_after_some_time() {
-    let world = World::start(&[], "[pay_out]\nafter = \"7d\"\ncallers = [\"shop\"]\n").await;
+    let world = World::start(&[], "[pay_out]\nafter = \"7d\"\nheld_above = \"1000\"\n").await;
     world.open_accounts(&["alice", "bob"]).await;
     world.sell("c-1", "alice", "100.00", Value::Null).await;
     // Money of other origin can leave at once.
@@ -90,6 +90,17 @@ async fn money_from_buyers_leaves_only_after_some_time() {
         let reason = ended["reason"].as_str().unwrap_or_default();
         assert!(status == "PAID" || reason.contains("less than 7 days ago"), "{ended}");
     }
+}
+
+#[tokio::test]
+async fn by_default_card_money_cannot_be_passed_on_during_its_waiting_time() {
+    let world = World::start(&[], "[pay_out]\nafter = \"7d\"\n").await;
+    world.open_accounts(&["alice"]).await;
+    world.sell("c-1", "alice", "100.00", Value::Null).await;
+    assert_eq!(
+        [world.balance("alice").await, world.balance("payments-held").await],
+        ["0", "100"].map(amount)
+    );
 }
 
 #[tokio::test]
@@ -189,7 +200,7 @@ fn a_postgresql_server_takes_the_same_steps() {
     let Some(server) = support::Server::start() else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let settings = "[pay_out]\nafter = \"1h\"\n[verification]\nunverified = \"0\"\nbasic = \"0\"\n";
+        let settings = "[pay_out]\nafter = \"1h\"\nheld_above = \"1000\"\n[verification]\nunverified = \"0\"\nbasic = \"0\"\n";
         let world = World::start_on(&server.address(), &[], settings).await;
         world.open_accounts(&["alice"]).await;
         let verified =

@@ -277,7 +277,8 @@ fn accounts() -> Vec<Operation> {
         Operation::get("/v1/accounts/{account}", accounts::show_account, "getAccount", "Get a seller's verification level, debts and connected account")
             .describe("A name that the service has never seen is an unverified account without debts.")
             .path_parameter("account", &string(), "alice")
-            .returns::<Account>(200, "The account."),
+            .returns::<Account>(200, "The account.")
+            .errors(&["notPermitted"]),
         Operation::post("/v1/accounts/{account}/onboarding", accounts::onboard, "createOnboardingLink", "Create a link to the provider's form for a seller")
             .describe("The first request also creates the seller's connected account, and so does the first one after the provider has deleted it. Every request returns a new link.")
             .path_parameter("account", &of::<AccountName>(), "alice")

@@ -125,7 +125,10 @@ impl Embedded {
                 text.replace("[wallet]", "requests_per_second = 1000\n[wallet]")
             )
         });
-        world.edit("secrets.toml", |text| text.replace("sandbox-key", KEY));
+        // As the sole caller, the shop may read its sellers also without `[pay_out]`.
+        world.edit("secrets.toml", |text| {
+            text.replace("sandbox-key", KEY).replace("\nother =", "\n# other =")
+        });
         let seconds_ahead = Arc::new(AtomicI64::new(-days_ago * DAY));
         let (system, ahead) = (Clock::start(), Arc::clone(&seconds_ahead));
         let clock = TimeSource::new(move || {

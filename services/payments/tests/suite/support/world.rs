@@ -13,6 +13,8 @@ use test_support::wait::Deadline;
 
 pub(crate) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 /// The token of a second caller.
+/// The line that every `[pay_out]` gets, since the secrets file has two callers.
+pub(crate) const PAY_OUT_CALLERS: &str = "callers = [\"shop\", \"other\"]\n";
 pub(crate) const OTHER_TOKEN: &str = "fedcba9876543210fedcba9876543210";
 pub(crate) const HOOK_SECRET: &str = "hook";
 
@@ -80,6 +82,7 @@ impl World {
         settings: &str,
     ) -> Self {
         let directory = tempfile::tempdir().unwrap();
+        let settings = settings.replace("[pay_out]\n", &format!("[pay_out]\n{PAY_OUT_CALLERS}"));
         let settings = format!(
             "listen = \"{service}\"\nurl = \"http://{service}\"\ndatabase = \"{database}\"\nsecrets = \"secrets.toml\"\n\
              [provider]\nname = \"sandbox\"\nurl = \"{provider}\"\n[wallet]\nurl = \"http://{sandbox}\"\n{settings}"

@@ -193,7 +193,14 @@ fn ask_exchange(installation: &mut Installation, exchange: &Exchange) {
 
 /// Starts the sandbox provider, and the payment service, which migrates its database.
 fn start_payments(installation: &mut Installation) {
-    let settings = installation.settings("payments.toml");
+    let mut settings = installation.settings("payments.toml");
+    // The changelog's step for a service with several callers.
+    let callers = installation.settings("secrets.toml")["callers"].as_table().unwrap().clone();
+    if callers.len() > 1 {
+        let names: Vec<_> = callers.keys().cloned().collect();
+        settings["pay_out"].as_table_mut().unwrap().insert("callers".to_owned(), names.into());
+        std::fs::write(installation.path("payments.toml"), settings.to_string()).unwrap();
+    }
     let (provider, url) =
         (address_in(&settings["provider"]["url"]).unwrap(), settings["url"].as_str().unwrap());
     let line = format!(

@@ -58,8 +58,8 @@ def permissions():
     rows.append(["`open`", "", "opens a closed cluster.", "`recovery`", ""])
     rows.append(["`recover --accept-loss`, `quarantine`", "", "gives up frames, or a command.", "`recovery`", ""])
     about = (
-        "Every instruction of an [operator](../../guides/security.md#operators). If `operators.two` has `money`, one that reaches money"
-        " needs two operators, who both have its permission and `money`."
+        "Every instruction of an [operator](../../guides/security.md#operators). One that reaches money also needs `money`,"
+        " and a second such operator if `operators.two` has `money`."
     )
     return f"# Permissions\n\n{about}\n\n" + table(["given by", "in the log", "effect", "permission", "reaches money"], rows)
 

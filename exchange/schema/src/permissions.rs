@@ -221,7 +221,12 @@ mod tests {
             let request = of_kind(kind);
             for own in all {
                 let signs_up = own == Signup && kind == CommandKind::CreateCustomer as u8;
-                let expected = if own == permission || signs_up { Ok(()) } else { lacks(permission) };
+                let expected = match own == permission {
+                    _ if signs_up => Ok(()),
+                    true if reaches_money => lacks(Money),
+                    true => Ok(()),
+                    false => lacks(permission),
+                };
                 assert_eq!(check(&request, &[], &[("a", &[own])]), expected, "{kind:#x} by {own}");
                 let approved = check(&request, &[permission], &[("a", &all[..]), ("b", &[own])]);
                 assert_eq!(approved, expected, "{kind:#x} approved by {own}");
@@ -277,9 +282,10 @@ mod tests {
     }
 
     #[test]
-    fn a_bust_needs_what_a_deposit_needs_only_where_money_needs_two_operators() {
+    fn a_bust_needs_what_a_deposit_needs() {
         let (bust, both) = (of_kind(CommandKind::BustTrade as u8), &[Market, Money][..]);
-        assert_eq!(check(&bust, &[], &[("a", &[Market])]), Ok(()));
+        assert_eq!(check(&bust, &[], &[("a", &[Market])]), lacks(Money));
+        assert_eq!(check(&bust, &[], &[("a", both)]), Ok(()));
         assert_eq!(check(&bust, &[Money], &[("a", &[Market]), ("b", both)]), lacks(Money));
         assert_eq!(check(&bust, &[Money], &[("a", both), ("b", &[Money])]), lacks(Market));
         let second = Err(InstructionRefusal::NeedsSecondOperator(Money));

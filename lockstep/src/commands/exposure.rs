@@ -10,7 +10,7 @@ pub(crate) fn print(configuration: &Configuration, out: &mut impl Write) -> io::
     if let Some(shortage) = configuration.operators.shortage() {
         writeln!(out, "warning: {shortage}")?;
     }
-    to_operators(&configuration.operators).iter().try_for_each(|gap| writeln!(out, "open: {gap}"))
+    to_operators(&configuration.operators).iter().try_for_each(|gap| writeln!(out, "warning: {gap}"))
 }
 
 fn to_operators(Operators { entries, two }: &Operators) -> Vec<String> {
@@ -24,19 +24,12 @@ fn to_operators(Operators { entries, two }: &Operators) -> Vec<String> {
             )
         }));
     }
-    for (permission, what) in [(Market, "bust and correct trades"), (Members, "create keys and sessions")] {
+    let signers = if two.contains(&Money) { 2 } else { 1 };
+    for (permission, what) in [(Market, "bust trades or set fees"), (Members, "create keys and sessions")] {
         let holders = || entries.iter().filter(|entry| entry.may.contains(&permission));
-        if !two.contains(&Money) {
-            found.extend(holders().find(|entry| !entry.may.contains(&Money)).map(|entry| {
-                format!(
-                    "\"{}\" may {what}, and so move money, since operators.two lacks \"money\"",
-                    entry.name
-                )
-            }));
-        } else if holders().count() > 0 && holders().filter(|entry| entry.may.contains(&Money)).count() < 2 {
-            found.push(format!(
-                "no one can {what} before two operators have both \"{permission}\" and \"money\""
-            ));
+        if holders().count() > 0 && holders().filter(|entry| entry.may.contains(&Money)).count() < signers {
+            let who = if signers == 1 { "an operator has" } else { "two operators have" };
+            found.push(format!("no one can {what} before {who} both \"{permission}\" and \"money\""));
         }
     }
     found
@@ -49,7 +42,7 @@ mod tests {
     use node::configuration::OperatorEntry;
 
     #[test]
-    fn a_shared_key_and_a_way_around_the_permission_for_money_are_named() {
+    fn a_shared_key_and_commands_that_no_one_may_give_are_named() {
         let entry = |name: &str, key, may: &[OperatorPermission]| OperatorEntry {
             name: wire::OperatorName::new(name.as_bytes()).unwrap(),
             key: [key; 32],
@@ -59,7 +52,7 @@ mod tests {
             vec![entry("anna", 1, &[Market, Money]), entry("ben", 1, &[Money]), entry("cleo", 2, &[Members])];
         let one = to_operators(&Operators { entries: entries.clone(), two: Vec::new() });
         assert!(
-            one.len() == 2 && one[0].contains("same key") && one[1].contains("\"cleo\" may create"),
+            one.len() == 2 && one[0].contains("same key") && one[1].contains("no one can create"),
             "{one:?}"
         );
         let two = to_operators(&Operators { entries, two: vec![Money] });

@@ -167,12 +167,10 @@ mod tests {
         for command in operator_commands() {
             let (byte, kind) = (command.kind, CommandKind::of(command.kind));
             let requirement = OperatorRequest::Command(command).requirement(&ExchangeSchema);
+            let reaches_money = requirement.as_ref().is_ok_and(|needed| needed.reaches_money);
             let suffices = |permission: &OperatorPermission| {
-                let alone = [Signer {
-                    name: OperatorName::default(),
-                    key: &[],
-                    may: std::slice::from_ref(permission),
-                }];
+                let may = [*permission, if reaches_money { OperatorPermission::Money } else { *permission }];
+                let alone = [Signer { name: OperatorName::default(), key: &[], may: &may }];
                 requirement.clone().is_ok_and(|needed| needed.check(&[], &alone).is_ok())
             };
             let expected = match kind {

@@ -1,7 +1,7 @@
 //! The permissions and number of signatures that each instruction requires.
 //!
-//! Requirements depend on an instruction's effect. If moving money needs two operators, so does any
-//! instruction that moves money indirectly or grants the ability to move it.
+//! Requirements depend on an instruction's effect. One that moves money indirectly, or grants the ability to
+//! move it, needs what a deposit needs: the permission `money`, and a second operator if that is configured.
 
 use crate::Schema;
 use crate::instruction::{InstructionRefusal, OperatorRequest};
@@ -63,8 +63,7 @@ pub struct Signer<'a> {
 pub struct Requirement {
     /// The permission that normally covers the request.
     pub permission: OperatorPermission,
-    /// Whether the request can move money indirectly. If so, and the cluster is configured to need two
-    /// operators for `money`, the request also requires the `money` permission.
+    /// Whether the request can move money indirectly. If so, it also requires the `money` permission.
     pub reaches_money: bool,
     /// Whether the `signup` permission alone is sufficient.
     pub is_signup: bool,
@@ -102,7 +101,7 @@ impl Requirement {
     pub fn check(self, two: &[OperatorPermission], signers: &[Signer<'_>]) -> Result<(), InstructionRefusal> {
         let needed: &[_] = if self.is_signup && signers.iter().all(|signer| signer.may.contains(&Signup)) {
             &[Signup]
-        } else if self.reaches_money && two.contains(&Money) {
+        } else if self.reaches_money {
             &[self.permission, Money]
         } else {
             &[self.permission]

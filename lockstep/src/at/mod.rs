@@ -28,7 +28,7 @@ const LEVELS: usize = 5;
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AtArgs {
-    /// The time in UTC, as in 2026-12-19T14:30:00Z; or "now".
+    /// The time with its offset, as in 2026-12-19T14:30:00Z; or "now".
     #[arg(value_name = "TIME")]
     time: Time,
     /// Read the log in this directory, such as data/logger-1/log. By default it is fetched from the running
@@ -143,11 +143,13 @@ mod tests {
     #[test]
     fn times_are_parsed_as_iso_8601() {
         let half_past = Nanos(1_797_690_600 * Nanos::SECOND.0);
-        for text in ["2026-12-19T14:30:00Z", "2026-12-19 14:30", "2026-12-19T14:30:00.000"] {
+        for text in ["2026-12-19T14:30:00Z", "2026-12-19 14:30Z", "2026-12-19T15:30:00.000+01:00"] {
             assert_eq!(text.parse::<Time>().map(|time| time.0), Ok(half_past), "{text}");
         }
         assert!("now".parse::<Time>().unwrap().0 > Nanos(1_700_000_000 * Nanos::SECOND.0));
-        for text in ["", "14:30", "2026-02-30T00:00:00Z", "2026-12-19T14:30:00+01:00", "yesterday"] {
+        for text in
+            ["", "14:30", "2026-02-30T00:00:00Z", "2026-12-19T14:30:00", "2026-12-19 14:30", "yesterday"]
+        {
             assert!(text.parse::<Time>().unwrap_err().contains("as in 2026"), "{text}");
         }
     }

@@ -21,10 +21,10 @@ use wire::{Nanos, Outbound};
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TrialBalanceArgs {
-    /// A past time in UTC, as in 2026-12-31T23:59:59.999Z. Default: now.
+    /// A past time with its offset, as in 2026-12-31T23:59:59.999Z. Default: now.
     #[arg(long, value_name = "TIME", group = "end")]
     at: Option<Time>,
-    /// The start of a period: a time in UTC, or a day such as 2026-03-01. Shows opening balances, debits, credits and
+    /// The start of a period: a time with its offset, or a day such as 2026-03-01. Shows opening balances, debits, credits and
     /// closing balances. This reads the whole log, as --before and --seq do.
     #[arg(long, value_name = "TIME", value_parser = day_or_time)]
     from: Option<Nanos>,

@@ -37,7 +37,7 @@ pub struct StatementArgs {
     /// The directory of a log, such as data/logger-1/log. It is only read.
     #[arg(value_name = "DIR")]
     log: PathBuf,
-    /// The start time, in UTC, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
+    /// The start time with its offset, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
     #[arg(long, value_name = "TIME")]
     from: Option<Time>,
     /// The end time; by default the end of the log.

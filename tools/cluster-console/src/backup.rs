@@ -49,7 +49,7 @@ pub struct RestoreArgs {
     /// A backup (a directory, or s3://bucket/folder), an archive directory, or a logger's directory.
     #[arg(long, value_name = "PLACE")]
     from: String,
-    /// The last frame to restore, by its number or by a time in UTC, as in 2026-12-19T14:30:00Z. By default
+    /// The last frame to restore, by its number or by a time with its offset, as in 2026-12-19T14:30:00Z. By default
     /// the last one there is.
     #[arg(long, value_name = "FRAME|TIME", value_parser = parse_until)]
     until: Option<Until>,

@@ -60,7 +60,7 @@ pub(crate) struct ListArgs {
     /// The currency in which it is paid, such as USD.
     #[arg(long, value_name = "CODE")]
     currency: String,
-    /// When trading stops: a time in UTC, as in 2027-06-30T12:00:00Z, or a duration from now, as in 30d.
+    /// When trading stops: a time with its offset, as in 2027-06-30T12:00:00Z, or a duration from now, as in 30d.
     #[arg(long, value_name = "TIME", value_parser = time_or_duration)]
     expiry: Nanos,
     /// The highest final price. With 1, the contract is a question whose answer Yes pays 1.
@@ -140,7 +140,7 @@ pub(crate) struct EndArgs {
     /// The contract's symbol.
     #[arg(value_parser = symbol)]
     symbol: Symbol,
-    /// Stop at this later time instead of now: a time in UTC, or a duration from now. It may be after the present expiry.
+    /// Stop at this later time instead of now: a time with its offset, or a duration from now. It may be after the present expiry.
     #[arg(long, value_name = "TIME", value_parser = time_or_duration)]
     at: Option<Nanos>,
 }
@@ -243,7 +243,7 @@ fn time_or_duration(text: &str) -> Result<Nanos, String> {
         // `Time` reads "now" as the latest possible time, which would mean "never" here.
         (_, Ok(Time(time))) if text != "now" => Ok(time),
         _ => {
-            Err("write a time in UTC, as in 2027-06-30T12:00:00Z, or a duration, as in 90min or 30d"
+            Err("write a time with its offset, as in 2027-06-30T12:00:00Z, or a duration, as in 90min or 30d"
                 .to_owned())
         }
     }

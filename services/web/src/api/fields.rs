@@ -5,8 +5,6 @@ use super::problem::{Code, Problem};
 use axum::http::StatusCode;
 use decimals::decimal::{self, DecimalError};
 use exchange_messages::{Money, Price, Qty};
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
 use serde_json::{Number, Value};
 use smol_str::SmolStr;
 use std::collections::BTreeMap;
@@ -245,7 +243,7 @@ impl Fields {
             };
         }
         let nanos = parse_iso(&text).ok_or_else(|| {
-            Problem::field(name, format!("{name} must be milliseconds since the Unix epoch, or a time such as \"2026-12-24T09:30:00Z\""))
+            Problem::field(name, format!("{name} must be milliseconds since the Unix epoch, or a time with its offset, such as \"2026-12-24T09:30:00Z\""))
         })?;
         u64::try_from(nanos)
             .map(|nanos| Some(Nanos(nanos)))
@@ -376,7 +374,8 @@ fn parse_iso(text: &str) -> Option<i128> {
         _ => text.to_owned(),
     };
     let time = text.parse::<jiff::Timestamp>().ok();
-    let day = || Some(text.parse::<Date>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp());
+    // Parsing a `Date` would also accept a time of day without an offset, and drop that time.
+    let day = || format!("{text}T00:00:00Z").parse().ok();
     time.or_else(day).map(jiff::Timestamp::as_nanosecond)
 }
 
@@ -476,7 +475,9 @@ mod tests {
         assert_eq!(code("1798113600", "1798113600000"), Code::InvalidTime, "seconds");
         assert_eq!(code("1798113600000000", "1798113600000"), Code::InvalidTime, "microseconds");
         assert_eq!(code("1798113600001", "1798113600000"), Code::InvalidTime, "the wrong way round");
-        assert_eq!(code("yesterday", "1798113600000"), Code::InvalidField);
+        for text in ["yesterday", "2026-12-23T18:30:00", "2026-12-23%2018:30", "2026-12-23T18"] {
+            assert_eq!(code(text, "1798113600000"), Code::InvalidField, "{text}");
+        }
         assert_eq!(code("1066-10-14", "1798113600000"), Code::InvalidTime);
     }
 

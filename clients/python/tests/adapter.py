@@ -54,6 +54,14 @@ class Adapter(unittest.TestCase):
             self.assertRaises(ccxt.OrderImmediatelyFillable, adapter_at(node).create_order, **order)
             self.assertRaises(ccxt.InvalidOrder, adapter_at(node).create_order, **{**BID, "type": "trailing"})
 
+    def test_a_trigger_order_is_placed_and_no_second_stop_price_is_dropped(self):
+        placed = exchange.create_trigger_order(PAIR, "market", "sell", 1, None, 1)
+        self.assertEqual((placed["triggerPrice"], placed["reduceOnly"]), (1, False))
+        exchange.cancel_order(placed["id"])
+        for more in {"stopPrice": 2}, {"stopLossPrice": 2}, {"stopLossPrice": 2, "takeProfitPrice": 9000}:
+            with self.assertRaisesRegex(ccxt.InvalidOrder, "triggerPrice"):
+                exchange.create_order(PAIR, "market", "sell", 1, None, {"triggerPrice": 1, **more})
+
     def test_both_kinds_of_protective_order_are_placed_changed_triggered_and_cancelled(self):
         def trade_at(price):
             exchange.create_order(PAIR, "limit", "buy", 1, price)

@@ -38,8 +38,8 @@ pub(crate) struct NewOrder {
     /// The order's value, excluding the fee. It is converted to a quantity, rounded down to whole lots.
     #[schema(format = "decimal", pattern = r"^[0-9]+(\.[0-9]+)?$")]
     amount: Option<String>,
-    /// The time in force. Default: `day`; `immediateOrCancel` for market orders; `goodTillCancel` with a stop-loss
-    /// or a trailing distance.
+    /// The time in force. Default: `day`; `immediateOrCancel` for market orders; `goodTillCancel` for stop orders
+    /// and with a stop-loss.
     time_in_force: Option<Lasting>,
     /// When a `goodTillDate` order expires, in Unix milliseconds or ISO 8601.
     #[schema(value_type = Option<Time>)]
@@ -170,7 +170,9 @@ pub(super) fn read(
     let usual = match order_type {
         _ if attributes::has_condition(&named) => TimeInForce::GoodTillCancel,
         OrderType::Market => TimeInForce::ImmediateOrCancel,
-        _ => TimeInForce::Day,
+        // A protection must not lapse unnoticed when the day ends.
+        OrderType::Stop | OrderType::StopLimit => TimeInForce::GoodTillCancel,
+        OrderType::Limit => TimeInForce::Day,
     };
     let time_in_force = fields.word("timeInForce", TimeInForce::NAMES)?.unwrap_or(usual);
     let expire = read_expiry(&mut fields, time_in_force)?;

@@ -21,6 +21,21 @@ fn path(order: &Value) -> String {
 }
 
 #[test]
+fn a_plain_stop_is_good_till_cancel_unless_it_says_otherwise() {
+    let test = exchange(1, "");
+    let trader = &test.traders[0];
+    trade(trader, "200");
+    for (more, expected) in [
+        (json!({}), "goodTillCancel"),
+        (json!({ "orderType": "stopLimit", "price": "189" }), "goodTillCancel"),
+        (json!({ "timeInForce": "day" }), "day"),
+    ] {
+        let stop = with(trailing(&json!({ "stopPrice": "190" })), &more);
+        assert_eq!(place(trader, &stop)["timeInForce"], expected, "{more}");
+    }
+}
+
+#[test]
 fn both_kinds_are_shown_as_they_stand_after_a_restart_and_when_they_have_finished() {
     let mut test = exchange(1, "");
     let trader = &test.traders[0];

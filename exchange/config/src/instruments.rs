@@ -151,9 +151,13 @@ fn terms(
             return Err(format!("{name} must not be above {MAX_FEE_PPM}, which is the whole value"));
         }
     }
+    let checks = raw.checks.map(Checks::from).ok_or(
+        "add checks = \"funds\", so that orders must be covered and trades are paid. If trades settle elsewhere, write \
+         \"risk\" or \"none\". An instrument that has run without this key must keep \"none\"",
+    )?;
     let terms = InstrumentTerms {
-        currency: currency(raw, currencies)?,
-        checks: raw.checks.into(),
+        currency: currency(raw, checks, currencies)?,
+        checks,
         bands: bands(raw)?,
         lead: lead(raw, participants)?,
         algorithm: raw.algorithm.into(),
@@ -174,9 +178,13 @@ pub(super) fn quantity(name: &str, raw: &raw::Quantity, decimals: u8) -> Result<
     }
 }
 
-fn currency(raw: &raw::Instrument, currencies: &[CurrencyEntry]) -> Result<CurrencyId, String> {
+fn currency(
+    raw: &raw::Instrument,
+    checks: Checks,
+    currencies: &[CurrencyEntry],
+) -> Result<CurrencyId, String> {
     let Some(code) = &raw.currency else {
-        return match raw.checks.into() {
+        return match checks {
             Checks::Funds => Err("checks = \"funds\" needs a currency = \"CODE\"".to_owned()),
             Checks::None | Checks::Risk => Ok(CurrencyId(0)),
         };

@@ -10,7 +10,7 @@ use crate::parse_scaled;
 use crate::raw::{self, File};
 use ::calendar::SessionSchedule;
 use exchange_messages::terms::{
-    CancelOnDisconnect, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits,
+    CancelOnDisconnect, Checks, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits,
 };
 use exchange_messages::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
@@ -347,6 +347,17 @@ impl References<'_> {
         found.ok_or_else(|| format!("no [[instrument]] has the symbol \"{symbol}\""))
     }
 
+    /// The instrument that an account's `key` names, if its orders are checked against accounts at all.
+    fn checked_instrument(&self, symbol: &str, key: &str) -> Result<&InstrumentTerms, String> {
+        let terms = self.instrument(symbol)?;
+        if terms.checks == Checks::None {
+            return Err(format!(
+                "{key} have no effect in {symbol}, which has checks = \"none\": remove them"
+            ));
+        }
+        Ok(terms)
+    }
+
     fn money(
         &self,
         account: AccountId,
@@ -368,7 +379,7 @@ impl References<'_> {
     ) -> Result<ShareDeposit, ConfigurationError> {
         let raw = entry.get_ref();
         let deposit = || -> Result<ShareDeposit, String> {
-            let terms = self.instrument(&raw.symbol)?;
+            let terms = self.checked_instrument(&raw.symbol, "shares")?;
             let qty = quantity("qty", &raw.qty, terms.quantity_decimals())?;
             if qty == Qty(0) {
                 return Err(format!("qty must be between 1 and {MAX_QUANTITY}"));
@@ -385,7 +396,8 @@ impl References<'_> {
     ) -> Result<LimitsEntry, ConfigurationError> {
         let raw = entry.get_ref();
         let limited = || -> Result<LimitsEntry, String> {
-            let terms = raw.symbol.as_deref().map(|symbol| self.instrument(symbol)).transpose()?;
+            let terms =
+                raw.symbol.as_deref().map(|symbol| self.checked_instrument(symbol, "limits")).transpose()?;
             // Instruments can differ in their quantity decimals, so a limit for all instruments is given as
             // an integer in each one's smallest unit.
             let decimals = terms.map_or(0, InstrumentTerms::quantity_decimals);

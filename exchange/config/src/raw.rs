@@ -480,10 +480,9 @@ pub(crate) struct Instrument {
     pub(crate) lot: Option<Quantity>,
     /// The code of the currency in which trades are paid.
     pub(crate) currency: Option<String>,
-    /// Pre-trade checks: `none` (default); `risk` checks account limits; `funds` also checks money and
-    /// shares, and needs a `currency`.
-    #[serde(default)]
-    pub(crate) checks: Checks,
+    /// Required, and permanent. `funds` checks money, shares and account limits, settles trades, and needs a
+    /// `currency`. `risk` checks only the limits, and `none` nothing: their trades settle elsewhere.
+    pub(crate) checks: Option<Checks>,
     /// `price-time` (default), `lead-market-maker` or `pro-rata`.
     #[serde(default)]
     pub(crate) algorithm: Algorithm,

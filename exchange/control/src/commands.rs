@@ -13,8 +13,8 @@ use exchange_messages::market::{MAX_FEE_TIERS, MinimumValue};
 use exchange_messages::operators::UnlessDebt;
 use exchange_messages::strings::AddString;
 use exchange_messages::terms::{
-    AccountStatus, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, Overdraft, Phase, Trading, Transfer,
-    Verification,
+    AccountStatus, Checks, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, Overdraft, Phase, Trading,
+    Transfer, Verification,
 };
 use exchange_messages::{
     AccountId, ClOrdId, CurrencyId, InstrumentId, Money, ParticipantId, Price, Qty, TradeId,
@@ -88,6 +88,12 @@ pub fn move_money(
     Ok(AdminCommand::of(&MoveMoney { account, currency, direction, reserved: 0, amount, act }))
 }
 
+/// Rejects `what`, such as limits, for an instrument whose orders are never checked against an account.
+pub fn require_checks(field: &'static str, what: &str, terms: &InstrumentTerms) -> Checked<()> {
+    let reason = format!("{what} have no effect in {}, which has checks = \"none\"", terms.symbol);
+    require(terms.checks != Checks::None, field, reason)
+}
+
 /// Deposits or withdraws shares.
 pub fn move_shares(
     account: AccountId,
@@ -96,6 +102,9 @@ pub fn move_shares(
     terms: &InstrumentTerms,
     act: OperatorAction,
 ) -> Checked {
+    if direction == Transfer::Deposit {
+        require_checks("asset", "shares", terms)?;
+    }
     let (instrument, qty) = (terms.instrument, quantity("amount", amount, terms)?);
     Ok(AdminCommand::of(&MoveShares { account, instrument, direction, reserved: [0; 7], qty, act }))
 }
@@ -106,20 +115,20 @@ pub fn set_reference(instrument: InstrumentId, price: Price, act: OperatorAction
     AdminCommand::of(&SetReference { instrument, reserved: [0; 4], price, act })
 }
 
-/// Corrects a trade, or busts it if `correction` is `None`. With `unless_debt`, the engine rejects the
+/// Corrects a trade, or busts it if `correction` is `None`. Without `allows_debt`, the engine rejects the
 /// command if it would make a balance negative.
 #[must_use]
 pub fn change_trade(
     trade: TradeId,
     correction: Option<(Price, Qty)>,
-    unless_debt: bool,
+    allows_debt: bool,
     act: OperatorAction,
 ) -> AdminCommand {
     let command = match correction {
         Some((price, qty)) => AdminCommand::of(&CorrectTrade { trade, price, qty, act }),
         None => AdminCommand::of(&BustTrade { trade, act }),
     };
-    if unless_debt { command.with_value(&exchange_schema::ExchangeSchema, &UnlessDebt(1)) } else { command }
+    if allows_debt { command } else { command.with_value(&exchange_schema::ExchangeSchema, &UnlessDebt(1)) }
 }
 
 /// Sets the fee tier that applies to a participant's new orders.

@@ -348,6 +348,7 @@ symbol = "LOT"
 price_decimals = 0
 tick = 1
 lot = 10
+checks = "none"
 algorithm = "pro-rata"
 "#,
     );

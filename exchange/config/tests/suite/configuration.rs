@@ -153,7 +153,7 @@ fn orders_survive_a_disconnect_unless_cancel_on_disconnect_is_configured() {
 #[test]
 fn corridors_extensions_and_random_ends_are_off_unless_configured() {
     let controls = |keys: &str| {
-        let instrument = "[[instrument]]\nid = 9\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1";
+        let instrument = "[[instrument]]\nid = 9\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1\nchecks = \"none\"";
         let cluster = with(&format!("{instrument}\n{keys}"))?;
         Ok::<_, String>(cluster.venue().price_controls.get(&exchange_messages::InstrumentId(9)).copied())
     };

@@ -64,6 +64,7 @@ id = 10
 symbol = "PLAIN"
 price_decimals = 0
 tick = 1
+checks = "none"
 "#;
 
 fn founding_act() -> OperatorAction {
@@ -310,6 +311,14 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
             "symbol = \"AB\", qty",
             "shares =",
             "no [[instrument]] has the symbol \"AB\"",
+        ),
+        ("checks = \"risk\"\n", "", "[[instrument]]", "add checks = \"funds\""),
+        ("symbol = \"ABC\", qty", "symbol = \"PLAIN\", qty", "shares =", "shares have no effect in PLAIN"),
+        (
+            "\"ABC\", order_qty",
+            "\"PLAIN\", order_qty",
+            "{ symbol = \"PLAIN\"",
+            "limits have no effect in PLAIN",
         ),
         ("qty = 9 ", "qty = 0 ", "shares =", "qty must be between 1 and"),
         (

@@ -319,19 +319,29 @@ impl ToCommands for PhaseArgs {
     }
 }
 
+/// Whether a change of a trade may overdraw an account.
+#[derive(Clone, Debug, clap::Args)]
+struct DebtArgs {
+    /// Make the change even if it overdraws an account.
+    #[arg(long)]
+    allow_debt: bool,
+    /// Reject the change if it would overdraw an account, and name that account. This is the default.
+    #[arg(long, conflicts_with = "allow_debt")]
+    unless_debt: bool,
+}
+
 /// The arguments of `lockstep bust`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct BustArgs {
     /// The number of the trade, as `lockstep log dump` shows it in the events.
     trade: u64,
-    /// Reject the change if it would overdraw an account, and name that account.
-    #[arg(long)]
-    unless_debt: bool,
+    #[command(flatten)]
+    debt: DebtArgs,
 }
 
 impl ToCommands for BustArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
-        Ok(vec![commands::change_trade(TradeId(self.trade), None, self.unless_debt, act)])
+        Ok(vec![commands::change_trade(TradeId(self.trade), None, self.debt.allow_debt, act)])
     }
 }
 
@@ -348,9 +358,8 @@ pub(crate) struct CorrectArgs {
     /// The correct quantity, which cannot be higher.
     #[arg(long)]
     qty: String,
-    /// Reject the change if it would overdraw an account, and name that account.
-    #[arg(long)]
-    unless_debt: bool,
+    #[command(flatten)]
+    debt: DebtArgs,
 }
 
 impl ToCommands for CorrectArgs {
@@ -362,7 +371,7 @@ impl ToCommands for CorrectArgs {
         let terms = instrument(configuration, &self.symbol)?;
         let correction =
             (commands::price("price", &self.price, terms)?, commands::quantity("qty", &self.qty, terms)?);
-        Ok(vec![commands::change_trade(TradeId(self.trade), Some(correction), self.unless_debt, act)])
+        Ok(vec![commands::change_trade(TradeId(self.trade), Some(correction), self.debt.allow_debt, act)])
     }
 }
 

@@ -162,9 +162,7 @@ pub(super) fn result(
             }
             (Ok(EventData::AdministrationRefused(_)), _) if !Debt::all_of(event.attachments()).is_empty() => {
                 let debts = describe_debts(event.attachments(), &Configured(configuration));
-                bail!(
-                    "after it, {debts}; nothing was changed. Leave out --unless-debt if it must be done anyway"
-                )
+                bail!("after it, {debts}; nothing was changed. Add --allow-debt if it must be done anyway")
             }
             (Ok(EventData::AdministrationRefused(body)), _)
                 if body.reason == RejectReason::TooLate && attached.value::<Approval>().is_some() =>

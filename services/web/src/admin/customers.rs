@@ -259,6 +259,7 @@ impl ChangeLimits {
     /// The instrument, and the limits in its units.
     pub(super) fn limits(&self, context: &Context<'_>) -> Result<(InstrumentId, RiskLimits), Problem> {
         let terms = self.symbol.as_deref().map(|symbol| context.instrument(symbol)).transpose()?;
+        terms.iter().try_for_each(|terms| commands::require_checks("symbol", "limits", terms))?;
         let needs_symbol =
             |field| invalid(field, format!("{field} needs a symbol, since instruments have different units"));
         let qty = |field, given: &Option<String>| {

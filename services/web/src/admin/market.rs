@@ -124,7 +124,7 @@ requests! {
     pub(super) struct Bust {
         /// The trade's id.
         trade: String,
-        /// If false, a request that would overdraw an account is rejected, naming the account.
+        /// Unless this is true, a request that would overdraw an account is rejected, naming the account.
         allow_debt: Option<bool>,
     }
 
@@ -136,7 +136,7 @@ requests! {
         price: String,
         /// The correct quantity, at most the trade's current quantity.
         quantity: String,
-        /// If false, a request that would overdraw an account is rejected, naming the account.
+        /// Unless this is true, a request that would overdraw an account is rejected, naming the account.
         allow_debt: Option<bool>,
     }
 
@@ -411,7 +411,7 @@ impl Action for Bust {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (trade, _) = trade(context, &self.trade)?;
-        Ok(commands::change_trade(trade, None, self.allow_debt == Some(false), context.attribution))
+        Ok(commands::change_trade(trade, None, self.allow_debt == Some(true), context.attribution))
     }
 }
 
@@ -425,7 +425,7 @@ impl Action for Correct {
         Ok(commands::change_trade(
             trade,
             Some((price, qty)),
-            self.allow_debt == Some(false),
+            self.allow_debt == Some(true),
             context.attribution,
         ))
     }

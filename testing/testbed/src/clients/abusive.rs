@@ -48,7 +48,7 @@ pub fn settings(count: u32) -> String {
     for id in INSTRUMENTS {
         let _ = write!(
             text,
-            "\n[[instrument]]\nid = {id}\nsymbol = \"LISTED-{id}\"\nprice_decimals = 2\ntick = 1\nlot = 1\n"
+            "\n[[instrument]]\nid = {id}\nsymbol = \"LISTED-{id}\"\nprice_decimals = 2\ntick = 1\nlot = 1\nchecks = \"none\"\n"
         );
     }
     text

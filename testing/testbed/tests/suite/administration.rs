@@ -411,6 +411,62 @@ fn sessions_and_keys_work_as_soon_as_they_are_created_and_until_they_are_revoked
 }
 
 #[test]
+fn a_bust_or_a_correction_leaves_a_debt_only_on_request() {
+    let venue = Venue::with_pairs();
+    let seller = venue.customer(1, &venue.create("seller", &[("BTC", "1")]).1);
+    let buyer = venue.customer(1, &venue.create("buyer", &[("EUR", "200")]).1);
+    place(&seller, &order("XBT-EUR", "sell", "1", "100.00"));
+    place(&buyer, &order("XBT-EUR", "buy", "1", "100.00"));
+    let withdrawal =
+        json!({ "type": "withdrawal", "account": "seller", "asset": "EUR", "amount": "90", "id": "out" });
+    venue.done("movements", withdrawal);
+    let operator = venue.operator(1, "anna");
+    let trade = || operator.get("/admin/v1/trades").body["trades"][0]["id"].clone();
+    venue.wait_until("the trade is listed", || !trade().is_null());
+
+    let (bust, correction) =
+        (json!({ "trade": trade() }), json!({ "trade": trade(), "price": "50", "quantity": "1" }));
+    for (path, body) in [("trades/bust", &bust), ("trades/correct", &correction)] {
+        let rejected = instruct(&operator, path, body.clone());
+        assert_eq!((rejected.status, rejected.text("field")), (422, "allowDebt"), "{rejected:?}");
+    }
+    let config = venue.0.cluster.configuration().path.to_str().unwrap();
+    let number = trade().as_str().unwrap().to_owned();
+    let at_console = |more: &[&str]| {
+        let line = ["bust", &number, "--by", "anna", "--why", "a test", "--yes", "--config", config];
+        std::process::Command::new(crate::support::lockstep()).args(line).args(more).output().unwrap()
+    };
+    let rejected = at_console(&[]);
+    assert!(String::from_utf8_lossy(&rejected.stderr).contains("--allow-debt"), "{rejected:?}");
+    assert!(list(&operator.get("/admin/v1/debts").body, "debts").is_empty());
+    assert!(at_console(&["--allow-debt"]).status.success());
+    venue
+        .wait_until("the debt is listed", || list(&operator.get("/admin/v1/debts").body, "debts").len() == 1);
+}
+
+#[test]
+fn an_instrument_without_checks_takes_no_limits_and_no_shares() {
+    let venue = Venue::start(
+        "[[instrument]]\nid = 9\nsymbol = \"FREE\"\nprice_decimals = 2\ntick = 1\nchecks = \"none\"\n",
+    );
+    let operator = venue.operator(1, "anna");
+    venue.wait_until("it is listed", || {
+        operator.get("/admin/v1/instruments").body.to_string().contains("FREE")
+    });
+    for (path, body) in [
+        ("accounts/limits", json!({ "account": "1", "symbol": "FREE", "position": "5" })),
+        ("customers/limits", json!({ "symbol": "FREE", "position": "5" })),
+        (
+            "movements",
+            json!({ "type": "deposit", "account": "1", "asset": "FREE", "amount": "5", "id": "in" }),
+        ),
+    ] {
+        let rejected = instruct(&operator, path, body);
+        assert!(rejected.text("detail").contains("have no effect in FREE"), "{path}: {rejected:?}");
+    }
+}
+
+#[test]
 fn operators_do_only_what_they_may_and_money_needs_a_second_one() {
     let directory = tempfile::tempdir().unwrap();
     let all = [("anna", "[\"money\", \"members\"]"), ("ben", "[\"money\"]"), ("carla", "[\"market\"]")];

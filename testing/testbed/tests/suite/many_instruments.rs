@@ -13,7 +13,7 @@ fn market() -> String {
     for id in 101..=100 + INSTRUMENTS {
         let _ = write!(
             text,
-            "[[instrument]]\nid = {id}\nsymbol = \"S{id}\"\nprice_decimals = 2\ntick = 1\nlot = 1\ncurrency = \"USD\"\n"
+            "[[instrument]]\nid = {id}\nsymbol = \"S{id}\"\nprice_decimals = 2\ntick = 1\nlot = 1\ncurrency = \"USD\"\nchecks = \"none\"\n"
         );
     }
     text

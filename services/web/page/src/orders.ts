@@ -162,15 +162,8 @@ export class Orders {
 
   private async cancelAll() {
     await showOutcome(find('#mine-answer'), async () => {
-      try {
-        await client().cancelParticipantOrders();
-        return 'All open orders are cancelled.';
-      } catch (error) {
-        // Before rules 6, a key can cancel only its own orders.
-        if (!hasStatus(error, 422)) throw error;
-        await client().cancelAllOrders();
-        return 'The open orders of this key are cancelled.';
-      }
+      await client().cancelParticipantOrders();
+      return 'All open orders are cancelled.';
     });
   }
 }

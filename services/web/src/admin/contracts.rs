@@ -16,10 +16,6 @@ use wire::{AttachmentBuffer, Nanos};
 
 const EXPIRY_TIME: &str = "expiryTime";
 
-/// What the operator is told about the cluster's first contract.
-pub(super) const FIRST_CONTRACT_WARNING: &str = "Programs that follow the events with release 0.5.0 or earlier stop at \
-    the first contract, and cannot go on until they are upgraded.";
-
 requests! {
     /// Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap.
     pub(super) struct ListContract {

@@ -4,7 +4,6 @@
 //! of the command's events, which links the result to the waiting request.
 
 use super::Admin;
-use super::contracts::FIRST_CONTRACT_WARNING;
 use super::operator::Operator;
 use super::recent::RecentResults;
 use super::rejections::rejected;
@@ -18,7 +17,7 @@ use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, Si
 use exchange_control::actions::{describe_command, describe_debts, describe_event};
 use exchange_messages::batch::MovementId;
 use exchange_messages::event::RejectReason;
-use exchange_messages::{CommandKind, EventData, ExchangeEvent};
+use exchange_messages::{EventData, ExchangeEvent};
 use exchange_schema::ExchangeAdminCommand;
 use exchange_schema::ExchangeSchema;
 use serde::Serialize;
@@ -79,9 +78,6 @@ pub(super) struct Outcome {
     /// The data to sign, if the operator signed in without sending the private key.
     #[serde(skip_serializing_if = "Option::is_none")]
     unsigned: Option<Unsigned>,
-    /// A consequence that the operator may not expect.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<&'static str>,
 }
 
 /// An instruction that still needs the calling operator's signature.
@@ -122,10 +118,6 @@ impl Results {
             match event.data() {
                 Ok(EventData::ParticipantDefined(body)) => {
                     outcome.participant = Some(body.participant.0);
-                }
-                Ok(EventData::InstrumentDefined(body)) if { body.terms.instrument }.is_contract() => {
-                    outcome.warning =
-                        (state.ledger.contracts.all().len() == 1).then_some(FIRST_CONTRACT_WARNING);
                 }
                 Ok(EventData::KeyChanged(body, _)) => {
                     outcome.key = Some({ body.session }.to_string());
@@ -201,10 +193,7 @@ impl Admin {
     }
 
     fn outcome(&self, status: Stage, instruction: &Instruction) -> Outcome {
-        let lists_contract = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind == CommandKind::ListContract as u8);
-        let warning = (lists_contract && self.app.state().ledger.contracts.all().is_empty())
-            .then_some(FIRST_CONTRACT_WARNING);
-        Outcome { status, summary: self.describe(instruction), warning, ..Outcome::default() }
+        Outcome { status, summary: self.describe(instruction), ..Outcome::default() }
     }
 
     /// The cluster id to put in an instruction. If instructions are signed, this is the id of the running

@@ -52,7 +52,7 @@ impl Configuration {
         let would_profit = self.nodes.iter().any(|node| self.engine_beside_readers(node).is_some());
         (would_profit && !self.local_events).then_some(
             "engines multicast every event, although gateways or loggers share their processes: set cluster.local_events = true for \
-             more throughput, once no node runs release 0.5.0 or earlier and no program of your own listens to streams.events",
+             more throughput, if no program of your own listens to streams.events",
         )
     }
 }

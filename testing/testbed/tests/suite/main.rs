@@ -18,7 +18,6 @@ mod chaos_series;
 mod checkpoints;
 mod client_order_ids;
 mod client_packages;
-mod clients;
 mod closed;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;

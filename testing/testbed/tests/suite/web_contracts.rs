@@ -78,12 +78,12 @@ impl Desk {
             assert_eq!(rejected_field(&answer), field);
         }
         // Setting fees needs the permission for money.
-        assert!(self.approved("contracts", listing()).text("warning").contains("0.5.0"));
+        assert_eq!(self.approved("contracts", listing()).status, 200);
         let free = |symbol: &str| {
             with(listing(), &json!({ "symbol": symbol, "description": "Snow?", "feeTiers": null }))
         };
         assert_eq!(rejected_field(&instruct(&self.0[0], "contracts", free(RAIN))), "symbol");
-        assert_eq!(self.done("contracts", free("SNOW"))["warning"], Value::Null);
+        self.done("contracts", free("SNOW"));
         self.done("instruments", json!({ "symbol": "LATER", "quote": "USD", "tick": "0.01", "lot": "1" }));
         let past = json!({ "symbol": RAIN, "expiryTime": "2020-01-01" });
         assert_eq!(rejected_field(&instruct(&self.0[0], "contracts/end", past)), "expiryTime");

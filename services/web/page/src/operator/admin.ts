@@ -17,7 +17,6 @@ export interface Outcome {
   summary: string;
   participant?: number;
   secret?: string;
-  warning?: string;
 }
 
 const STAGES = {
@@ -33,8 +32,7 @@ export function announce(text: string) {
   dispatchEvent(new Event('instructed'));
 }
 
-export const outcomeText = ({ status, summary, warning }: Outcome) =>
-  [summary ? `${STAGES[status]}: ${summary}` : STAGES[status], ...(warning ? [warning.replace(/\.$/, '')] : [])].map(sentence).join(' ');
+export const outcomeText = ({ status, summary }: Outcome) => sentence(summary ? `${STAGES[status]}: ${summary}` : STAGES[status]);
 
 export interface Instruction extends Omit<Form, 'send'> {
   path: string;

@@ -46,10 +46,10 @@ pub enum Unusable<M: Machine> {
     Ledger(#[from] StreamStateError),
     /// The machine's state cannot be restored from the snapshot.
     #[error(transparent)]
-    State(M::StateError),
+    State(Box<M::StateError>),
     /// The snapshot conflicts with this engine's configuration. See [`RestoreError::OtherConfig`].
     #[error(transparent)]
-    OtherConfig(M::StateError),
+    OtherConfig(Box<M::StateError>),
     /// This engine's machine configuration is invalid.
     #[error(transparent)]
     Config(M::ConfigError),
@@ -152,8 +152,8 @@ pub fn read<M: Machine>(
         Ok(machine) => Ok(machine),
         // An I/O error comes from the snapshot reader, so report it as a fault of the file.
         Err(RestoreError::Io(error)) => return Err(SnapshotFault::of_io(error).into()),
-        Err(RestoreError::Invalid(error)) => Err(Unusable::State(error)),
-        Err(RestoreError::OtherConfig(error)) => Err(Unusable::OtherConfig(error)),
+        Err(RestoreError::Invalid(error)) => Err(Unusable::State(Box::new(error))),
+        Err(RestoreError::OtherConfig(error)) => Err(Unusable::OtherConfig(Box::new(error))),
     };
     // An invalid state usually means a damaged file, but the hash can be checked only at the end. Finish
     // reading, and prefer to report the damage.

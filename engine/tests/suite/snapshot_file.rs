@@ -158,7 +158,10 @@ fn before_rules_4_limits_that_decide_what_is_rejected_must_match_and_reserved_me
         Limits { resting_orders: WORLD.resting_orders - 1, ..WORLD },
     ] {
         let refused = read(&file, other, CLUSTER).expect_err("other limits");
-        assert!(matches!(refused, Unusable::OtherConfig(SnapshotError::OtherLimits { .. })), "{refused}");
+        assert!(
+            matches!(&refused, Unusable::OtherConfig(error) if matches!(**error, SnapshotError::OtherLimits { .. })),
+            "{refused}"
+        );
     }
     let roomy = Limits { levels: WORLD.levels * 2, events_reserved: 9, ..WORLD };
     let mut other = read(&file, roomy, CLUSTER).expect("more room changes nothing");

@@ -56,7 +56,7 @@ impl Definitions {
                 self.assign(assigned.session, assigned.participant);
             }
             EventData::SessionNamed(named) | EventData::LoginChanged(named, _) => {
-                self.set_comp_id(named.session, named.comp_id)
+                self.set_comp_id(named.session, named.comp_id);
             }
             EventData::InstrumentDefined(defined) if !{ defined.terms.instrument }.is_contract() => {
                 self.instruments.insert({ defined.terms }.instrument, defined.terms);

@@ -836,7 +836,7 @@ impl Exchange {
         match done {
             Ok(()) => self.announce_executed(command, act, context),
             Err(reason) => {
-                context.events.announce(&AdministrationRefused { kind: B::KIND, reason, reserved: [0; 6] })
+                context.events.announce(&AdministrationRefused { kind: B::KIND, reason, reserved: [0; 6] });
             }
         }
     }

@@ -52,7 +52,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.call_ledger(context, |ledger, context| {
-            ledger.execute(session, client_seq, command, check, context)
+            ledger.execute(session, client_seq, command, check, context);
         });
     }
 

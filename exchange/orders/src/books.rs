@@ -359,10 +359,10 @@ impl Books {
                     EventData::BandsChanged(_) | EventData::MarketChanged(_)
                         if self.market_orders_name_no_price() => {}
                     EventData::UnfundedBuysChanged(body, Qty(0)) => {
-                        _ = self.unfunded_buys.remove(&{ body.instrument })
+                        _ = self.unfunded_buys.remove(&{ body.instrument });
                     }
                     EventData::UnfundedBuysChanged(body, qty) => {
-                        _ = self.unfunded_buys.insert(body.instrument, qty)
+                        _ = self.unfunded_buys.insert(body.instrument, qty);
                     }
                     EventData::InstrumentDefined(_) => LADDERS.iter().for_each(|direction| {
                         self.store.open(*direction);

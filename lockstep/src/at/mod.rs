@@ -86,7 +86,7 @@ fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange
     let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
     let last = past.last()?;
     past.state_at(at, last)?;
-    past.take().map(Into::into).context("the replay has produced no state")
+    past.take().context("the replay has produced no state")
 }
 
 /// Reconstructs, from a log directory, the state after the last frame with a timestamp at or before `at`.

@@ -73,7 +73,7 @@ pub(super) fn count(event: &Event<'_>) {
         Ok(EventData::ContractChanged(_) | EventData::PositionSettled(_))
             if attached.value::<EndOfSlice>().is_some() =>
         {
-            trace::count("settlement sliced")
+            trace::count("settlement sliced");
         }
         Ok(EventData::ContractChanged(body)) if body.contract.state == ContractState::Ended => {
             trace::count(if body.act.by == operator() {

@@ -86,7 +86,7 @@ pub(crate) fn apply_definition(
         EventData::PhaseChanged(changed) => instruments.change_phase(changed),
         EventData::AccountDefined(defined) => accounts.define_account(defined),
         EventData::SessionAssigned(assigned) | EventData::KeyChanged(assigned, _) => {
-            accounts.assign_session(assigned)
+            accounts.assign_session(assigned);
         }
         EventData::TradingDayBegan(began) => instruments.day_began = began.since,
         EventData::TrustChanged(body, token) => accounts.trust(body.session, **token),

@@ -209,7 +209,7 @@ impl ClientSessions {
                 }
             }
             EventData::SessionNamed(named) | EventData::LoginChanged(named, _) => {
-                self.handle_created(now, named.session)
+                self.handle_created(now, named.session);
             }
             EventData::DayEnded(_) => self.exchange.day_began = header.timestamp,
             _ => {}

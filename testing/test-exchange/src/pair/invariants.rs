@@ -112,7 +112,7 @@ impl Pair {
                     is_all_about_contracts &= matches!(
                         event.stored(),
                         Ok(EventData::ContractChanged(_) | EventData::PositionSettled(_))
-                    )
+                    );
                 }
             }
         }

@@ -6,7 +6,7 @@ use crate::binary::connection::BinaryConnection;
 use crate::binary::details;
 use exchange_messages::attachment::TooOld;
 use exchange_messages::contracts::rejection_text;
-use exchange_messages::event::{OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
+use exchange_messages::event::{OrderStatus, OrderView, RejectReason, Rejection, ResponseTo, TradeSide};
 use exchange_messages::holdings::{CashHolding, NextHolding, ShareHolding};
 use exchange_messages::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
 use exchange_messages::terms::{Side, Terms};
@@ -301,10 +301,8 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         Some(EventExtension::Order(state)) => report.status = Some(state.status),
         Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
         Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
-        _ if exchange_messages::event::Rejection::of(report.reason, event.attachments())
-            == exchange_messages::event::Rejection::TooOld =>
-        {
-            report.text = TooOld::TEXT.as_bytes().into()
+        _ if Rejection::of(report.reason, event.attachments()) == Rejection::TooOld => {
+            report.text = TooOld::TEXT.as_bytes().into();
         }
         _ => {
             let instrument = match data {

@@ -631,7 +631,7 @@ impl Report<'_> {
         match self.extension {
             Some(EventExtension::Text(text)) => f.bytes(tags::TEXT, text.as_bytes()),
             _ if Rejection::of(rejected.reason, self.attached) == Rejection::TooOld => {
-                f.str(tags::TEXT, TooOld::TEXT)
+                f.str(tags::TEXT, TooOld::TEXT);
             }
             _ => f.str(tags::TEXT, self.reject_text(rejected.instrument, rejected.reason)),
         }

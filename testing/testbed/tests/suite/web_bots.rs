@@ -262,8 +262,13 @@ fn every_rejection_names_its_request() {
         (json!({ "request": "misspelt", "plcae": {} }), 400),
         (json!({ "request": "channel", "subscribe": "book", "symbol": "GONE" }), 404),
     ] {
-        stream.send(&request);
-        let answer = stream.receive();
+        let mut answer = Value::Null;
+        // On a busy machine, the node can lose touch with the loggers for a moment.
+        wait::until("the web node is current", || {
+            stream.send(&request);
+            answer = stream.receive();
+            answer["error"]["code"] != "notCurrent"
+        });
         assert_eq!(
             (&answer["request"], &answer["status"]),
             (&request["request"], &json!(status)),

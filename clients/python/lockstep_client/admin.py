@@ -54,7 +54,6 @@ class Outcome(TypedDict):
     status: Stage  #: The instruction's status.
     summary: str  #: What was done or is to be done, in words.
     unsigned: NotRequired[Unsigned | None]
-    warning: NotRequired[str | None]  #: A consequence that the operator may not expect.
 
 
 class Problem(TypedDict):

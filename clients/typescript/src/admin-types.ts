@@ -68,8 +68,6 @@ export interface Outcome {
   /** What was done or is to be done, in words. */
   summary: string;
   unsigned?: Unsigned | null;
-  /** A consequence that the operator may not expect. */
-  warning?: string | null;
 }
 
 /** An error response in the problem details format of RFC 9457. */

@@ -119,8 +119,9 @@ class lockstep(Exchange):
     def describe(self):
         calls = [
             "cancelAllOrders", "cancelAllOrdersAfter", "cancelOrder", "createMarketBuyOrderWithCost", "createMarketOrderWithCost",
-            "createMarketSellOrderWithCost", "createOrder", "createOrders", "createPostOnlyOrder", "createStopLossOrder",
-            "createTrailingAmountOrder", "createTrailingPercentOrder", "editOrder", "fetchBalance",
+            "createMarketSellOrderWithCost", "createOrder", "createOrders", "createPostOnlyOrder", "createStopLimitOrder",
+            "createStopLossOrder", "createStopMarketOrder", "createStopOrder", "createTrailingAmountOrder", "createTrailingPercentOrder",
+            "createTriggerOrder", "editOrder", "fetchBalance",
             "fetchClosedOrders", "fetchLedger", "fetchMarkets", "fetchMyTrades", "fetchOHLCV", "fetchOpenOrders", "fetchOrder",
             "fetchOrderBook", "fetchOrders", "fetchTicker", "fetchTickers", "fetchTime", "fetchTrades", "fetchTradingFee", "fetchTradingFees",
         ]
@@ -403,9 +404,18 @@ class lockstep(Exchange):
 
     # -- orders ------------------------------------------------------------------------------------------------
 
+    def trigger(self, params: dict) -> float | str | None:
+        """The price that triggers a stop order. An order has only one, so any further price for a stop is an error."""
+        triggers = {params[name] for name in ("triggerPrice", "stopPrice") if params.get(name)}
+        if len(triggers) > 1:
+            raise InvalidOrder(f"{self.id} triggerPrice and stopPrice are the same param: give one of them")
+        if triggers and (params.get("stopLossPrice") or params.get("takeProfitPrice")):
+            raise InvalidOrder(f"{self.id} an order with a triggerPrice can have no stopLossPrice or takeProfitPrice: place those once it is filled")
+        return next(iter(triggers), None)
+
     def prices(self, symbol: str, limit: float | None, params: dict) -> dict[str, str | int]:
         """Translates an order's limit and ccxt's unified params for stops into the API's fields."""
-        stop = params.get("triggerPrice") or params.get("stopPrice") or params.get("stopLossPrice")
+        stop = self.trigger(params) or params.get("stopLossPrice")
         if (target := params.get("takeProfitPrice")) is None:
             named = {"price": limit, "stopPrice": stop}
         elif params.get("stopLossPrice") is None:
@@ -417,7 +427,7 @@ class lockstep(Exchange):
     def changed_prices(self, symbol: str, order: dict, limit: float | None, params: dict) -> dict[str, str | int]:
         """Like `prices`, for an order whose stop-loss waits. A limit of 0 makes the stop-loss execute at the market."""
         target = params.get("takeProfitPrice")
-        named = {"price": limit if target is None else target, "stopLossPrice": params.get("stopLossPrice")}
+        named = {"price": limit if target is None else target, "stopLossPrice": params.get("stopLossPrice"), "stopPrice": self.trigger(params)}
         # The order's `price` is its take-profit. A program that repeats it does not mean the stop-loss's limit.
         if target is None or limit in (None, target, float(order["price"])):
             return self.rounded(symbol, named)
@@ -455,7 +465,7 @@ class lockstep(Exchange):
         is_stop = not request.keys().isdisjoint(["stopPrice", "trailingTicks", "trailingBasisPoints"])
         request["orderType"] = {(True, False): "limit", (False, False): "market", (True, True): "stopLimit",
                                 (False, True): "stop"}["price" in request, is_stop]
-        # The API's stops last for the day by default, but ccxt's programs expect them to stay.
+        # A server of 0.6.0 would let a stop last only for the day.
         time_in_force = params.get("timeInForce") or ("GTC" if is_stop else None)
         if params.get("postOnly") or params.get("post_only") or str(time_in_force).upper() == "PO":
             request["postOnly"] = True
@@ -604,7 +614,7 @@ class lockstep(Exchange):
             "price": order["price"], "triggerPrice": order["stopPrice"], "average": order["averagePrice"],
             "stopLossPrice": order.get("stopLossPrice"), "takeProfitPrice": order["price"] if order.get("stopLossTriggered") is False else None,
             "amount": order["quantity"], "filled": order["filledQuantity"], "remaining": order["remainingQuantity"],
-            "status": statuses[order["status"]], "info": order,
+            "reduceOnly": bool(order.get("reduceOnly")), "status": statuses[order["status"]], "info": order,
         }, market)
 
     # -- the account -------------------------------------------------------------------------------------------

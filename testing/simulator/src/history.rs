@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 use wire::command::{AdoptedHistory, AuditNote};
-use wire::event::{self};
+use wire::event;
 use wire::operators::{ClusterRequest, OpenCluster};
 use wire::{Ack, Digest, Event, Frame, Incarnation, NodeId, OPERATORS, Outbound, Position, ReasonText, Seq};
 
@@ -349,7 +349,9 @@ impl<W: Workload> HistoryChecker<W> {
         }
         // Every kind above `GatewayOpen` is either a client's or administrative.
         let is_served = header.kind > GatewayOpen as u8 && { header.source } != OPERATORS;
-        if is_served || { header.timestamp } > before {
+        // Nodes recognise the opening of a closed cluster by a timestamp that is one nanosecond later.
+        let step = wire::Nanos(frame.attachments().value::<OpenCluster>().is_some().into());
+        if is_served || { header.timestamp } > before.saturating_add(step) {
             return Err(broken(
                 "floor",
                 format_args!("{} acts under rules below the floor", frame.position()),

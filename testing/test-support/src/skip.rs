@@ -119,7 +119,7 @@ mod tests {
         assert!(output.status.success());
         assert_eq!(
             std::fs::read_to_string(log.path()).unwrap(),
-            "testing skip::tests::a_skip_is_logged_with_its_test_and_need\ta tool (install it)\n"
+            "test-support skip::tests::a_skip_is_logged_with_its_test_and_need\ta tool (install it)\n"
         );
     }
 

@@ -238,7 +238,7 @@ fn a_new_entry_is_defined_with_the_money_shares_and_rights_that_it_begins_with()
         "{MARKET}\n[[currency]]\nid = 2\ncode = \"EUR\"\ndecimals = 2\n[[participant]]\nid = 3\nname = \"Charlie\"\nverified = false\n\
          [[account]]\nid = 3\nparticipant = 3\nmoney = [{{ currency = \"EUR\", amount = \"5\" }}]\nshares = [{{ symbol = \"NEW\", qty = 7 }}]\n\
          [[session]]\nid = 5\ncomp_id = \"CHARLIE\"\nparticipant = 3\ndrop_copy = {{ accounts = [3] }}\n\
-         [[instrument]]\nid = 2\nsymbol = \"NEW\"\nprice_decimals = 0\ntick = 1\nchecks = \"none\"\n"
+         [[instrument]]\nid = 2\nsymbol = \"NEW\"\nprice_decimals = 0\ntick = 1\nchecks = \"risk\"\n"
     );
     let mut log = founded_with_comp_ids(MARKET);
     let found = configured(&more).compare(&log);

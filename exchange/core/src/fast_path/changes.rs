@@ -12,7 +12,7 @@ use book::Slot;
 use exchange_messages::command::{CancelOrder, ReplaceOrder};
 use exchange_messages::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
 use exchange_messages::extension::IdCheck;
-use exchange_messages::terms::Side;
+use exchange_messages::terms::{Phase, Side, Terms};
 use exchange_messages::{ClOrdId, InstrumentId, Qty};
 use ledger::{Market, RiskRequest, require, small_funds, small_value};
 use wire::{Seq, SessionId};
@@ -54,7 +54,7 @@ impl Exchange {
         let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, instrument, side)?;
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
-        require!(market.is_funded() && market.phase == exchange_messages::terms::Phase::Continuous);
+        require!(market.is_funded() && market.phase == Phase::Continuous);
         let funds = small_funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
         let withheld = self.ledger.accounts.withheld(market, order.account, side, funds, leaves)?;
 
@@ -106,10 +106,7 @@ impl Exchange {
         let own = order.terms();
         // An order on this path has no stop condition, so it does not matter which terms the request has named.
         require!(
-            is_plain(&exchange_messages::terms::Terms { reserved: [0; 3], ..*terms })
-                && stays(terms)
-                && is_plain(own)
-                && stays(own)
+            is_plain(&Terms { reserved: [0; 3], ..*terms }) && stays(terms) && is_plain(own) && stays(own)
         );
         require!(!order.id().is_quote() && qty > { order.view.cum });
         let (instrument, level) = self.allowed_terms(terms)?;
@@ -118,16 +115,11 @@ impl Exchange {
 
         let (account, before, leaves) =
             (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
-        let withheld = |price, qty| {
-            self.ledger.accounts.withheld(
-                market,
-                account,
-                side,
-                small_funds(market, order.fees, price, qty)?,
-                qty,
-            )
-        };
-        let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
+        // A closure for both calls is not inlined, which costs a replace a tenth more instructions.
+        let funds_before = small_funds(market, order.fees, order.funded_at, before)?;
+        let held = self.ledger.accounts.withheld(market, account, side, funds_before, before)?;
+        let funds = small_funds(market, order.fees, price, leaves)?;
+        let needed = self.ledger.accounts.withheld(market, account, side, funds, leaves)?;
         let more = needed.beyond(held);
         let request = RiskRequest {
             side,

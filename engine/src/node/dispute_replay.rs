@@ -128,13 +128,6 @@ impl<M: Machine> DisputeReplay<M> {
         &self.request
     }
 
-    /// See [`DisputeReplay::request`].
-    #[must_use]
-    #[deprecated(note = "renamed to `request`")]
-    pub fn question(&self) -> &ReplayRequest {
-        &self.request
-    }
-
     /// The last executed position.
     #[must_use]
     pub fn position(&self) -> Position {

@@ -24,15 +24,6 @@ pub enum FetchPurpose {
     DisputeReplay,
 }
 
-#[doc(hidden)]
-#[allow(non_upper_case_globals)]
-impl FetchPurpose {
-    #[deprecated(note = "renamed to `FetchPurpose::Restore`")]
-    pub const Begin: Self = Self::Restore;
-    #[deprecated(note = "renamed to `FetchPurpose::DisputeReplay`")]
-    pub const Inquire: Self = Self::DisputeReplay;
-}
-
 /// Fetches snapshots and log frames for an engine in a background thread.
 #[derive(Debug)]
 pub struct StateFetcher<M> {

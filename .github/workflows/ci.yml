@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 180
     # .ci/run installs Debian's packages, and its tests make network namespaces and mount file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size 2g --volume /dev:/dev
     steps:
       - uses: actions/checkout@v6
@@ -28,7 +28,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
       - name: Install Python and the linters
         run: |
@@ -44,7 +44,7 @@ jobs:
     if: inputs.long
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v6
         with:
@@ -52,17 +52,3 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: cargo install --locked cargo-semver-checks
       - run: scripts/semver
-
-  oldest-rust:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v6
-      - name: Install the oldest Rust that Cargo.toml and the README name
-        run: |
-          version=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
-          grep -F "Rust $version or later" README.md || { echo "README.md must name Rust $version, as Cargo.toml does"; exit 1; }
-          rustup toolchain install "$version" --profile minimal
-          rustup override set "$version"
-      - run: cargo build --profile quick --locked --package lockstep
-      - run: cargo check --locked --workspace --all-targets

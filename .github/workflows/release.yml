@@ -17,14 +17,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     # A program may need the C library version that it was linked with, and the runner's is newer than Debian 12's.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v6
       - name: Check that the tag is the version
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - run: apt-get update && apt-get install -y python3-pip
       - run: LOCKSTEP_COMMIT=${GITHUB_SHA:0:8} scripts/package all
         shell: bash

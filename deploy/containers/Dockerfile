@@ -3,7 +3,7 @@
 # To show the commit in `lockstep --version`, add --build-arg LOCKSTEP_COMMIT="$(git rev-parse --short=8 HEAD)".
 # This file uses nothing that needs BuildKit, which Debian 12's Docker does not use by default.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 ARG LOCKSTEP_COMMIT=unknown
 WORKDIR /source
 COPY . .

@@ -3,7 +3,7 @@
 use cluster::{DisputedDigest, Disputes, DivergencePoint, FencedEngine, NodeHeartbeat, Role};
 use engine::DigestComparison;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use wire::{Chain, Digest, Epoch, Incarnation, Nanos, NodeId, Position, Seq, Term};

@@ -6,7 +6,7 @@ use exchange_messages::customers::SessionLogin;
 use exchange_messages::keys::{ApiKey, Scopes, TokenHash, Trusted};
 use exchange_messages::{EventData, ExchangeEvent, ParticipantId};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION, act};

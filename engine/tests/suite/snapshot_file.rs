@@ -9,7 +9,7 @@ use exchange::{Exchange, Limits, SnapshotError};
 use exchange_messages::event::{EventData, InstrumentDefined};
 use exchange_messages::{AccountId, CurrencyId, ExchangeEvent, InstrumentId, ParticipantId, Symbol};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::io::Cursor;
 use std::path::Path;

@@ -115,6 +115,7 @@ fn trusting(authorities: &Path) -> Result<ClientConfig, Box<dyn std::error::Erro
     if roots.is_empty() {
         return Err("it holds no certificate in PEM format".into());
     }
+    #[expect(deprecated, reason = "ARCHITECTURE.md says why ring stays")]
     let builder = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
     Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth())
 }

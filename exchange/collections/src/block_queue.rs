@@ -148,7 +148,7 @@ impl<T: Copy> BlockQueue<T> {
 mod tests {
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn a_queue_holds_what_was_appended_and_not_removed() {

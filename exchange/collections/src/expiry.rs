@@ -108,7 +108,7 @@ mod tests {
     use super::*;
     use book::{Direction, OrderStore, Room};
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn orders_expire_by_time_then_number_and_can_be_removed_before() {

@@ -14,7 +14,7 @@ use exchange_messages::command::{
 use exchange_messages::terms::{InstrumentTerms, Side, Terms, TimeInForce};
 use exchange_messages::{AccountId, ClOrdId, InstrumentId, Price, Qty, Symbol};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Instant;
 use wire::frame::{self, Origin};
 use wire::{

@@ -18,7 +18,7 @@ use wire::Nanos;
 macro_rules! require {
     ($condition:expr) => {
         if !$condition {
-            memory::cold_path();
+            std::hint::cold_path();
             return None;
         }
     };

@@ -328,7 +328,7 @@ impl GrowingIndex {
 mod tests {
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use std::collections::BTreeSet;
 
     /// All multiples of seven share one hash, to force collisions.

@@ -144,10 +144,10 @@ impl Ledger {
         &self,
         participant_of: impl Fn(&Operation<'_>) -> ParticipantId,
         operations: &[Operation<'_>],
-        found: &mut SmallVec<[Found; MAX_OPERATIONS]>,
+        found: &mut SmallVec<Found, MAX_OPERATIONS>,
     ) {
         let accounts = &self.accounts.opened;
-        let mut names = SmallVec::<[[u64; 2]; MAX_OPERATIONS]>::new();
+        let mut names = SmallVec::<[u64; 2], MAX_OPERATIONS>::new();
         let hash = |operation: &Operation<'_>| {
             let participant = participant_of(operation);
             let (id_hash, hashes) = match operation.action {

@@ -146,7 +146,7 @@ impl Ledger {
         // resend it.
         let is_credit =
             request.rebook.is_none() && request.operation.attachments.get(AttachmentKind::Partner).is_some();
-        self.forward(received, Some(&request.operation).filter(|_| !is_credit), context);
+        self.forward(received, (!is_credit).then_some(&request.operation), context);
     }
 
     /// If the credited account has moved to another cluster, sends the money on to that cluster, and returns

@@ -119,7 +119,7 @@ impl Ledger {
         let sender = Sender { is_compact, ..sender };
         let rejected = if is_quarantined { Some(RejectReason::Quarantined) } else { rejected };
         // Decode the operations once, because the checks iterate over each chain several times.
-        let (encoded, mut operations) = (operations, SmallVec::<[Operation<'_>; MAX_OPERATIONS]>::new());
+        let (encoded, mut operations) = (operations, SmallVec::<Operation<'_>, MAX_OPERATIONS>::new());
         operations.extend(encoded.iter());
         let mut found = SmallVec::new();
         let participant_of = |operation: &Operation<'_>| {

@@ -200,7 +200,7 @@ impl MarketTerms {
     pub fn read(attached: Attachments<'_>) -> Option<Self> {
         let (PriceGrid(grid), BaseAsset(base)) = (attached.value()?, attached.value()?);
         let plain = InstrumentTerms::plain(Default::default(), Default::default(), 0, grid, Qty(1));
-        Some(Self { base, grid, ..Self::of(&plain).changed_by(attached).ok()? }).filter(|_| grid > Price(0))
+        (grid > Price(0)).then_some(Self { base, grid, ..Self::of(&plain).changed_by(attached).ok()? })
     }
 
     /// Writes the complete terms as attachments.

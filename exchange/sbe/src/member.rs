@@ -294,7 +294,7 @@ macro_rules! data {
 }
 data!(
     /// A UTF-8 string. Up to 40 bytes, enough for a UUID, are stored inline without allocating.
-    Text(SmallVec<[u8; 40]>) = "VarString"
+    Text(SmallVec<u8, 40>) = "VarString"
 );
 data!(
     /// Variable-length binary data.
@@ -304,7 +304,7 @@ data!(
 impl From<&[u8]> for Text {
     #[inline]
     fn from(bytes: &[u8]) -> Self {
-        Self(SmallVec::from_slice(bytes))
+        Self(SmallVec::from(bytes))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::poss_dup::end_day;
 use crate::session_days::with_daily_reset;
 use exchange_messages::EventKind;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use wire::SessionId;
 
 /// The fills of one sale.

@@ -97,7 +97,6 @@ enum Command {
 
 /// The entry point for a service's binary. It provides subcommands to run nodes, operate the cluster and send
 /// client requests; `--help` lists them.
-#[must_use]
 pub fn main<S: Service>() -> ExitCode {
     run(&Hosted::<S>(PhantomData), |args| {
         let replayed = Replayed::<ServiceMachine<S>> {

@@ -104,6 +104,7 @@ fn tls(authority: &Path, own: Option<(&Path, &Path)>) -> io::Result<Arc<ClientCo
     for certificate in certificates(authority)? {
         roots.add(certificate).map_err(|error| unusable(authority, error))?;
     }
+    #[expect(deprecated, reason = "ARCHITECTURE.md says why ring stays")]
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(invalid)?

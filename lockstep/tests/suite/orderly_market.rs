@@ -10,7 +10,7 @@ use exchange_messages::{AccountId, ClOrdId, CurrencyId, InstrumentId, Money, Ord
 use node::Configuration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::process::Command;
 use test_exchange::support::{

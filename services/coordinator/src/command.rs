@@ -87,7 +87,7 @@ impl Clusters for Console<'_> {
     }
 
     fn random(&self) -> u64 {
-        service::random()
+        rand::random()
     }
 
     fn report(&self, line: String) {

@@ -35,16 +35,10 @@ pub fn run(configuration: Configuration, shutdown: &Shutdown) -> anyhow::Result<
     Ok(())
 }
 
-/// A random number seeded by the operating system, for ids that must be unique across processes.
-pub(crate) fn random() -> u64 {
-    use rand::{RngCore, SeedableRng};
-    rand::rngs::SmallRng::from_os_rng().next_u64()
-}
-
 async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
     let clock = Clock::start();
     let (sender, mut answers) = mpsc::unbounded_channel();
-    let mut coordinator = Coordinator::new(clusters.len(), random());
+    let mut coordinator = Coordinator::new(clusters.len(), rand::random());
     let mut logged = vec![Nanos(0); clusters.len()];
     let mut looked = clock.now();
     tracing::info!(clusters = clusters.len(), "coordinating transfers between the clusters");

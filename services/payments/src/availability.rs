@@ -27,7 +27,7 @@ impl Availability {
     pub fn record(&self, status: Option<u16>) {
         match status {
             None | Some(500..) => {
-                let _ = self.unanswered.fetch_update(Ordering::AcqRel, Ordering::Acquire, |count| {
+                let _ = self.unanswered.try_update(Ordering::AcqRel, Ordering::Acquire, |count| {
                     (count < OUTAGE).then_some(count + 1)
                 });
             }

@@ -196,7 +196,7 @@ fn is_card_number(groups: &[Group<'_>]) -> bool {
 mod tests {
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     const SAMPLES: usize = 5000;
 

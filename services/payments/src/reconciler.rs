@@ -97,7 +97,7 @@ pub fn reconcile(
     // Optimistic concurrency: if another reconciliation commits while this one runs, this one's commit fails
     // and it starts over. One of the two therefore always makes progress.
     loop {
-        let mut run = Run::begin(connection, format!("{:032x}", run_id()), ask)?;
+        let mut run = Run::begin(connection, format!("{:032x}", rand::random::<u128>()), ask)?;
         let mut history = reconciliations::history(connection, files)?;
         if let Some(period) = fetched {
             let (first, last) = (period.start.date(), period.end.before(Duration::from_millis(1)).date());
@@ -117,11 +117,6 @@ pub fn reconcile(
             return Ok(outcome);
         }
     }
-}
-
-fn run_id() -> u128 {
-    use rand::{Rng, SeedableRng};
-    rand::rngs::SmallRng::from_os_rng().random()
 }
 
 fn midnight_before(time: Time) -> Time {

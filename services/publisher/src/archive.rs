@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn damaged_messages_are_not_read_and_all_others_are() {
-        use rand::{Rng, SeedableRng};
+        use rand::{RngExt, SeedableRng};
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("feed.itch");
         let mut archive = open(&path);

@@ -284,7 +284,7 @@ impl ExchangeState {
         self.by_session.remove(&(session, order.order));
         self.by_account.remove(&(order.account, order.order));
         self.market_buys.0.remove(&{ order.order });
-        let owners: SmallVec<[_; 2]> = self.owners_of(session).collect();
+        let owners: SmallVec<_, 2> = self.owners_of(session).collect();
         if let Some(known) = self.orders.order(order.order) {
             let finished = FinishedOrder {
                 ended_by: header.cause_seq,
@@ -331,7 +331,7 @@ impl ExchangeState {
         if header.copied().is_some() || matches!(data, EventData::MoneyTransferred(_)) {
             return;
         }
-        for owner in self.owners_of(header.session).collect::<SmallVec<[_; 2]>>() {
+        for owner in self.owners_of(header.session).collect::<SmallVec<_, 2>>() {
             self.record_order(owner, header, &data, outcome);
             if let Owner::Key(trader) = owner {
                 self.record_request(trader, event, &data, former_terms);

@@ -7,9 +7,9 @@
 //! An error names the line and the reason, never the text of the line: it may be a password.
 
 use crate::{LogonCredentials, PasswordVerdict, Secret};
-use argon2::password_hash::rand_core::{OsRng, RngCore};
-use argon2::password_hash::{PasswordHash, PasswordHashString, PasswordHasher, PasswordVerifier, SaltString};
-use argon2::{ARGON2ID_IDENT, Algorithm, Argon2, Params, Version};
+use argon2::{
+    ARGON2ID_IDENT, Algorithm, Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, Version,
+};
 use secrets::read_credentials;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +32,7 @@ const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
 #[derive(Clone)]
 pub struct CredentialStore {
     /// Sorted by CompID.
-    hashes: Vec<(String, PasswordHashString)>,
+    hashes: Vec<(String, PasswordHash)>,
 }
 
 impl fmt::Debug for CredentialStore {
@@ -102,7 +102,7 @@ impl CredentialStore {
     /// Number of CompIDs that were added or removed since `before`, or whose password hash differs.
     #[must_use]
     pub fn count_changes(&self, before: &Self) -> usize {
-        let is_new = |(comp_id, hash): &&(String, PasswordHashString)| {
+        let is_new = |(comp_id, hash): &&(String, PasswordHash)| {
             !before.find(comp_id.as_bytes()).is_ok_and(|at| before.hashes[at].1 == *hash)
         };
         let removed = before.hashes.iter().filter(|(comp_id, _)| !self.knows(comp_id));
@@ -120,20 +120,20 @@ impl CredentialStore {
     }
 
     /// The hash against which a CompID's password is checked, or `None` if there are no hashes.
-    fn hash_for(&self, comp_id: &[u8]) -> Option<PasswordHash<'_>> {
+    fn hash_for(&self, comp_id: &[u8]) -> Option<&PasswordHash> {
         let index = self.find(comp_id).ok().or_else(|| {
             let mut hasher = rustc_hash::FxHasher::default();
             hasher.write(comp_id);
             usize::try_from(hasher.finish().checked_rem(self.hashes.len() as u64)?).ok()
         })?;
-        Some(self.hashes[index].1.password_hash())
+        Some(&self.hashes[index].1)
     }
 
     /// Whether checking this CompID's password takes much longer than checking a random one.
     #[must_use]
     pub fn is_slow(&self, comp_id: &[u8]) -> bool {
         let Some(hash) = self.hash_for(comp_id) else { return false };
-        let params = Params::try_from(&hash);
+        let params = Params::try_from(hash);
         !params.is_ok_and(|params| params.m_cost() * params.t_cost() <= MAX_QUICK_KIB)
     }
 
@@ -149,7 +149,7 @@ impl CredentialStore {
     pub fn verify(&self, credentials: &LogonCredentials) -> PasswordVerdict {
         let found = self.find(&credentials.comp_id);
         let Some(hash) = self.hash_for(&credentials.comp_id) else { return PasswordVerdict::Unknown };
-        let fits = Argon2::default().verify_password(credentials.password.expose(), &hash).is_ok();
+        let fits = Argon2::default().verify_password(credentials.password.expose(), hash).is_ok();
         let named = credentials.username.as_ref().is_none_or(|name| name.expose() == credentials.comp_id);
         match found {
             Err(_) => PasswordVerdict::Unknown,
@@ -161,7 +161,7 @@ impl CredentialStore {
 
 /// Parses an Argon2id password hash. Rejects one whose cost parameters would make checking a password too
 /// expensive.
-fn hash_of(value: &Secret) -> Result<PasswordHashString, &'static str> {
+fn hash_of(value: &Secret) -> Result<PasswordHash, &'static str> {
     const NO_HASH: &str = "this is not an argon2id hash of a password";
     let text = std::str::from_utf8(value.expose()).map_err(|_| NO_HASH)?.trim();
     let hash = PasswordHash::new(text).map_err(|_| NO_HASH)?;
@@ -172,7 +172,7 @@ fn hash_of(value: &Secret) -> Result<PasswordHashString, &'static str> {
     if params.m_cost() > MAX_MEMORY_KIB || params.t_cost() > MAX_PASSES {
         return Err("this hash is too expensive to check (m is at most 262144, t at most 16)");
     }
-    Ok(hash.serialize())
+    Ok(hash)
 }
 
 /// What one check of a password costs, for the gateway and for an attacker.
@@ -199,8 +199,7 @@ impl Default for HashingCost {
 /// Makes a password of 128 random bits, in hexadecimal.
 #[must_use]
 pub fn random_password() -> Secret {
-    let mut bits = Zeroizing::new([0; 16]);
-    OsRng.fill_bytes(&mut *bits);
+    let bits = Zeroizing::new(rand::random::<[u8; 16]>());
     let digits = |byte: &u8| [byte >> 4, byte & 15].map(|digit| b"0123456789abcdef"[usize::from(digit)]);
     let text = Zeroizing::new(bits.iter().flat_map(digits).collect::<Vec<u8>>());
     Secret::new(&text)
@@ -231,8 +230,7 @@ pub fn line(comp_id: &str, password: &Secret, cost: HashingCost) -> Result<Strin
     let params = Params::new(cost.memory_kib, cost.passes, 1, None)
         .map_err(|error| PasswordError::Hash(error.into()))?;
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
-    let salt = SaltString::generate(&mut OsRng);
-    let hash = argon2.hash_password(password.expose(), &salt).map_err(PasswordError::Hash)?;
+    let hash = argon2.hash_password(password.expose()).map_err(PasswordError::Hash)?;
     let line = BTreeMap::from([(comp_id, hash.to_string())]);
     Ok(toml::to_string(&line).expect("a table of two texts"))
 }

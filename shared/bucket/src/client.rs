@@ -34,7 +34,7 @@ impl HttpConnector for HyperConnector {
         let connect_timeout = limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?;
         // Permit plain HTTP here. `open` has already checked the store's endpoint against `AWS_ALLOW_HTTP`,
         // and the provider of temporary credentials may not use TLS regardless.
-        let proxies = Arc::new(proxies(options));
+        let proxies = Arc::new(proxies(options).map_err(|detail| failed(detail.into()))?);
         let connector = ProxyConnector {
             direct: http_common::client::tcp_connector(connect_timeout),
             proxies: Arc::clone(&proxies),

@@ -16,12 +16,15 @@ use tower_service::Service;
 
 /// Reads the proxy settings. `AWS_PROXY_URL` and `AWS_PROXY_EXCLUDES` take precedence; otherwise
 /// `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` apply as they do in curl.
-pub(crate) fn proxies(options: &ClientOptions) -> Matcher {
-    let Some(url) = options.get_config_value(&ClientConfigKey::ProxyUrl) else { return Matcher::from_env() };
+pub(crate) fn proxies(options: &ClientOptions) -> Result<Matcher, &'static str> {
+    let Some(url) = options.get_config_value(&ClientConfigKey::ProxyUrl) else {
+        return Ok(Matcher::from_env());
+    };
     Matcher::builder()
         .all(url)
         .no(options.get_config_value(&ClientConfigKey::ProxyExcludes).unwrap_or_default())
-        .build()
+        .build_strict()
+        .map_err(|_| "AWS_PROXY_URL is not a proxy's URL: write it like http://proxy:3128")
 }
 
 /// Connects to a host or its proxy. TLS goes through a tunnel.

@@ -176,8 +176,8 @@ const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 #[must_use]
 pub fn certified_comp_ids(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(certificate) = Certificate::from_der(certificate) else { return Vec::new() };
-    let certificate = certificate.tbs_certificate;
-    let alternatives = certificate.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0);
+    let certificate = certificate.tbs_certificate();
+    let alternatives = certificate.get_extension::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0);
     let names: Vec<_> = alternatives
         .into_iter()
         .flatten()
@@ -189,8 +189,7 @@ pub fn certified_comp_ids(certificate: &CertificateDer<'_>) -> Vec<String> {
     if !names.is_empty() {
         return names;
     }
-    let subject = certificate.subject.0.iter().flat_map(|names| names.0.iter());
-    let common = subject.filter(|name| name.oid == COMMON_NAME);
+    let common = certificate.subject().iter().filter(|name| name.oid == COMMON_NAME);
     common.filter_map(|name| std::str::from_utf8(name.value.value()).ok().map(str::to_owned)).collect()
 }
 

@@ -9,7 +9,6 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The limits of each request.
@@ -73,7 +72,7 @@ pub fn tcp_connector(connect_timeout: Duration) -> HttpConnector {
 /// The root certificates cannot be read.
 pub fn with_tls<C>(plain: C) -> std::io::Result<HttpsConnector<C>> {
     Ok(HttpsConnectorBuilder::new()
-        .with_provider_and_native_roots(rustls::crypto::ring::default_provider())?
+        .with_provider_and_native_roots(secrets::crypto_provider())?
         .https_or_http()
         .enable_http1()
         .wrap_connector(plain))
@@ -171,7 +170,7 @@ impl HttpClient {
 /// # Errors
 /// No complete response arrived within `timeout`.
 pub fn get_blocking(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, String), String> {
-    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let tls = rustls::ClientConfig::builder_with_provider(secrets::crypto_provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?
         .with_root_certificates(rustls::RootCertStore::empty())

@@ -253,7 +253,7 @@ impl Seals {
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Self {
         let mut seals: Vec<Seal> = Vec::with_capacity(bytes.len() / SEAL_LEN);
-        for record in bytes.chunks_exact(SEAL_LEN) {
+        for record in bytes.as_chunks::<SEAL_LEN>().0 {
             let Some(seal) = Seal::of(record, seals.last()) else { break };
             seals.push(seal);
         }

@@ -68,18 +68,13 @@ fn advise(first: *const u8, bytes: usize, advice: Advice) {
     let _ = advised;
 }
 
-/// Marks a branch as unlikely. This stands in for `std::hint::cold_path`, which needs Rust 1.95.
-#[cold]
-#[inline]
-pub fn cold_path() {}
-
 /// Appends an element, constructing it in place. [`Vec::push`] would build the element on the stack, keep it
 /// there across a possible reallocation, and then copy it.
 #[inline(always)]
 pub fn push_with<T>(vector: &mut Vec<T>, element: impl FnOnce() -> T) {
     let len = vector.len();
     if len == vector.capacity() {
-        cold_path();
+        std::hint::cold_path();
         vector.reserve(1);
     }
     // SAFETY: the vector has capacity for one more element, which is initialized before the length is

@@ -71,8 +71,8 @@ impl ObservedWords {
         let begin = out.len();
         out.resize(begin + count * WORD_LEN, 0);
         let words = &words(&self.0)[at..at + count];
-        for (word, bytes) in words.iter().zip(out[begin..].chunks_exact_mut(WORD_LEN)) {
-            bytes.copy_from_slice(&word.load(Ordering::Relaxed).to_ne_bytes());
+        for (word, bytes) in words.iter().zip(out[begin..].as_chunks_mut::<WORD_LEN>().0) {
+            *bytes = word.load(Ordering::Relaxed).to_ne_bytes();
         }
     }
 }

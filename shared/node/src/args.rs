@@ -199,7 +199,6 @@ pub struct ConfigurationConflict(pub String);
 
 /// Cleans up before a binary exits and converts its result to an exit status. An error is logged on one line
 /// with all its causes.
-#[must_use]
 pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     bus::shared_memory::close();
     let code = match result {
@@ -216,7 +215,6 @@ pub fn exit(result: anyhow::Result<()>) -> ExitCode {
 
 /// Like [`exit`], but for interactive commands: the error is printed as the last line, without the log
 /// prefix.
-#[must_use]
 pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
     let error = match result {
         Err(error) if !logs::is_json() => error,
@@ -230,7 +228,6 @@ pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
 }
 
 /// Maps a fatal error to the exit status of the process.
-#[must_use]
 pub fn exit_code(error: &anyhow::Error) -> u8 {
     let is_misconfiguration = |cause: &(dyn std::error::Error + 'static)| {
         cause.downcast_ref::<ConfigurationError>().is_some_and(|error| !error.is_unresolved_name())

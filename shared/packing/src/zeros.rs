@@ -66,7 +66,7 @@ fn restore_portably(packed: &[u8], groups: usize, to: &mut Vec<u8>) -> bool {
     let start = to.len();
     to.resize(start + groups * GROUP_LEN, 0);
     let mut words = words.as_chunks().0.iter();
-    for (bits, group) in bitmap.iter().zip(to[start..].chunks_exact_mut(GROUP_LEN)) {
+    for (bits, group) in bitmap.iter().zip(to[start..].as_chunks_mut::<GROUP_LEN>().0) {
         spread((*bits).into(), &mut words, group);
     }
     true

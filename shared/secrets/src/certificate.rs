@@ -26,12 +26,15 @@ impl Subject {
     pub fn read(file: &Path) -> anyhow::Result<Self> {
         let invalid = || format!("{} holds no valid certificate", file.display());
         let chain = certificates(file)?;
-        let signed = Certificate::from_der(chain.first().with_context(invalid)?)
-            .with_context(invalid)?
-            .tbs_certificate;
-        let names = signed.get::<SubjectAltName>().with_context(invalid)?;
+        let certificate =
+            Certificate::from_der(chain.first().with_context(invalid)?).with_context(invalid)?;
+        let signed = certificate.tbs_certificate();
+        let names = signed.get_extension::<SubjectAltName>().with_context(invalid)?;
         let names = names.iter().flat_map(|(_, SubjectAltName(names))| names).filter_map(text_of).collect();
-        Ok(Self { names, public_key: signed.subject_public_key_info.subject_public_key.raw_bytes().to_vec() })
+        Ok(Self {
+            names,
+            public_key: signed.subject_public_key_info().subject_public_key.raw_bytes().to_vec(),
+        })
     }
 }
 

@@ -21,7 +21,7 @@ fn first_expiry(file: &Path) -> Option<u64> {
     let all = certificates(file).ok()?;
     let parsed = all.iter().filter_map(|bytes| Certificate::from_der(bytes).ok());
     parsed
-        .map(|certificate| certificate.tbs_certificate.validity.not_after.to_unix_duration().as_secs())
+        .map(|certificate| certificate.tbs_certificate().validity().not_after.to_unix_duration().as_secs())
         .min()
 }
 

@@ -25,4 +25,4 @@ pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, read_again, write};
 pub use gateways::{AUTHORITY_FILE, GatewayAddress, GatewayRoute, GatewayTrust};
 pub use operators::{LiveOperators, OperatorChange, key_digits};
-pub use tls::{TlsIdentity, client_config, server_config};
+pub use tls::{TlsIdentity, client_config, crypto_provider, server_config};

@@ -3,6 +3,7 @@
 use crate::{CHECK_INTERVAL, WatchedFiles, read};
 use anyhow::Context;
 use node::configuration::Tls;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
@@ -91,12 +92,19 @@ impl TlsIdentity {
     }
 }
 
+/// The cryptography of every TLS connection.
+#[must_use]
+#[expect(deprecated, reason = "ARCHITECTURE.md says why ring stays")]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// Builds a server's TLS configuration. The server requests client certificates if `client_ca` is set.
 ///
 /// # Errors
 /// A file is unreadable or invalid. The error names the file.
 pub fn server_config(files: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crypto_provider();
     let builder =
         ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
     let builder = match &files.client_ca {
@@ -124,8 +132,7 @@ pub fn server_config(files: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
 /// # Errors
 /// A file is unreadable or invalid. The error names the file.
 pub fn client_config(authority: &Path, own: Option<(&Path, &Path)>) -> anyhow::Result<Arc<ClientConfig>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
+    let config = ClientConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots(authority)?);
     let config = match own {

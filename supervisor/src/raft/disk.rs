@@ -2,7 +2,7 @@
 
 use super::config::RaftLogError;
 use cluster::control::{ControlError, decode_within, encode_within};
-use redb::{Database, DatabaseError, ReadableDatabase, TableDefinition};
+use redb::{Database, DatabaseError, ReadableDatabase, ReadableTable, TableDefinition};
 use serde::{Serialize, de::DeserializeOwned};
 use std::io;
 use std::path::{Path, PathBuf};

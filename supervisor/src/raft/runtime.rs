@@ -13,6 +13,7 @@ use super::store::LogStore;
 use super::types::{LogId, Payload, Raft};
 use super::{agreement, membership};
 use cluster::control::decode;
+use redb::ReadableTable;
 use serde::de::DeserializeOwned;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, mpsc as std_mpsc};
@@ -195,7 +196,7 @@ fn fail(view: &LeadershipView, wake: &Wake, reason: String) {
 
 fn read_batch(disk: &Disk, next: u64) -> Result<Batch, DiskError> {
     let transaction = disk.read()?;
-    let last = transaction.open_table(META)?.get(meta::LAST_APPLIED)?;
+    let last = transaction.open_table(META)?.get_owned(meta::LAST_APPLIED)?;
     let last: Option<LogId> = last.map(|row| from_row(row.value())).transpose()?;
     let mut rows = Vec::new();
     for row in transaction.open_table(APPLIED)?.range(next..)?.take(BATCH_LEN) {

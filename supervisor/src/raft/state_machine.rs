@@ -6,6 +6,7 @@ use super::types::{Entry, LogId, Membership, Snapshot, SnapshotMeta, StorageErro
 use cluster::control::{decode_within, encode_within};
 use openraft::storage::RaftStateMachine;
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
+use redb::ReadableTable;
 use std::io::Cursor;
 use tokio::sync::watch;
 

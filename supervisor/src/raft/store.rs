@@ -36,7 +36,7 @@ impl LogStore {
 
     fn state(&self) -> Result<LogState<Types>, DiskError> {
         let transaction = self.disk.read()?;
-        let purged = transaction.open_table(META)?.get(meta::PURGED)?;
+        let purged = transaction.open_table(META)?.get_owned(meta::PURGED)?;
         let last_purged_log_id = purged.map(|row| from_row::<LogId>(row.value())).transpose()?;
         let last = transaction
             .open_table(LOG)?

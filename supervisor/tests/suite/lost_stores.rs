@@ -4,7 +4,7 @@ use crate::support::{Cluster, Member};
 use backup::Waiver;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 fn wipe(member: &mut Member) {

@@ -51,7 +51,6 @@ struct Session {
 }
 
 /// Checks the run, and prints the verdict.
-#[must_use]
 pub fn run(args: &CheckerArgs) -> ExitCode {
     let result = judge(args);
     let status = match &result {

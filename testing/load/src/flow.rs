@@ -6,7 +6,7 @@ use super::plan::FlowShape;
 use exchange_messages::terms::{OrderType, Side, TimeInForce};
 use launcher::Instrument;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The mid price never falls below this number of ticks, so that no price reaches zero.
 pub(super) const MIN_MID_TICKS: i64 = 200;

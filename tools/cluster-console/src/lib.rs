@@ -61,7 +61,6 @@ pub fn with_own_name(mut command: clap::Command) -> clap::Command {
 }
 
 /// Reports a command's result. A service logs its error, and other commands print it.
-#[must_use]
 pub fn exit(result: anyhow::Result<()>, is_service: bool) -> ExitCode {
     match result {
         Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),

@@ -15,7 +15,7 @@ use exchange_messages::{
     ParticipantId, ParticipantName, Price, Qty, Symbol,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use wire::command::RulesVersion;
 use wire::operators::OperatorAction;
 use wire::{Chain, CommandBody, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SessionId};

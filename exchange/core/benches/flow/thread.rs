@@ -95,7 +95,7 @@ fn execute_cycle<'a>(
     publisher: PublishingEngine,
     mut publish: impl FnMut(&[u8]),
 ) {
-    let mut decoded = SmallVec::<[_; 128]>::new();
+    let mut decoded = SmallVec::<_, 128>::new();
     decoded.extend(
         frames.map(|bytes| Replica::<Exchange>::decode(Frame::of_bytes(bytes).expect("it was stamped"))),
     );

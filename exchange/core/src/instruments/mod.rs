@@ -410,7 +410,7 @@ fn scale(terms: &InstrumentTerms, qty_decimals: u8, accounts: &Accounts) -> Opti
 mod tests {
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn prices_are_divided_by_the_tick_exactly() {

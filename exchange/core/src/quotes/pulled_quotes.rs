@@ -63,7 +63,7 @@ impl Exchange {
         cause: PullCause,
         context: &mut CommandContext<'_>,
     ) {
-        let cause = Some(cause).filter(|_| self.rules.protects_quantities());
+        let cause = self.rules.protects_quantities().then_some(cause);
         for &slot in quotes {
             if let Some(cause) = &cause {
                 self.attach_to_order(slot, cause);

@@ -15,7 +15,7 @@ use exchange_messages::command::{CreateKey, RevokeKey, TrustSession};
 use exchange_messages::event::{RejectReason, SessionAssigned};
 use exchange_messages::keys::{ApiKey, KeyId, LogonToken, Scopes, TokenHash, Trusted};
 use exchange_messages::{Command, CommandKind, ExchangeRules, ParticipantId};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{AttachmentBuffer, Nanos, Rules, SessionId};
 
@@ -255,9 +255,9 @@ impl Exchange {
     }
 
     /// This session, plus the other sessions of its participant that logged on with the same token.
-    pub(crate) fn sessions_sharing(&self, session: SessionId) -> SmallVec<[SessionId; 4]> {
+    pub(crate) fn sessions_sharing(&self, session: SessionId) -> SmallVec<SessionId, 4> {
         let keys = &self.sessions.keys;
-        let Some(&token) = keys.logon_tokens.get(&session) else { return smallvec![session] };
+        let Some(&token) = keys.logon_tokens.get(&session) else { return SmallVec::from([session]) };
         let participant = self.sessions.participant(session);
         let all = keys.by_logon_token.range((token, SessionId(0))..=(token, SessionId(u32::MAX)));
         all.map(|(_, other)| *other)

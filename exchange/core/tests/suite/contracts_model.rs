@@ -2,7 +2,7 @@
 
 use exchange::Limits;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::naive::Fault;
 use test_exchange::pair::{Coverage, Draw, Generator, Pair, Step, WITH_CONTRACTS};
 use test_exchange::support::{GATEWAY, INCARNATION};

@@ -4,7 +4,7 @@
 use exchange_messages::ClOrdId;
 use identifiers::{Directory, DiskFile, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};

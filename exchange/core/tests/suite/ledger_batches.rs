@@ -11,7 +11,7 @@ use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, Overdraft,
 use exchange_messages::{AccountId, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::support::{
     self, ALICE, BANK, BOB, CAROL, EUR, GATEWAY, HOUSE, INCARNATION, LIMITS, Log, OwnedEvent, SentEvent,
     TestVenue, account_name, act, cl_ord_id, funds, lines, venue_with_limits,

@@ -3,7 +3,7 @@
 use exchange::{EventSink, Exchange, Limits};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::naive::Fault;
 use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, Pair, Step, WORLD, shortest};
 use test_exchange::support;

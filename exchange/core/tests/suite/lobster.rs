@@ -46,7 +46,7 @@ impl Row {
     fn parse(line: &str) -> Self {
         let fields: Vec<i64> = line.split(',').map(|field| field.parse().expect("an integer")).collect();
         let mut row = Self::default();
-        for place in fields.chunks_exact(4).take(DEPTH) {
+        for place in fields.as_chunks::<4>().0.iter().take(DEPTH) {
             let levels = [(&mut row.asks, place[0], place[1]), (&mut row.bids, place[2], place[3])];
             for (levels, price, size) in levels.into_iter().filter(|level| level.2 > 0) {
                 levels.push((price, size.unsigned_abs()));

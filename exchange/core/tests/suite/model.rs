@@ -11,7 +11,7 @@ use exchange_messages::terms::{TransferMode, Verification};
 use exchange_messages::{ParticipantId, ParticipantName};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::naive::Fault;
 use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
 use test_exchange::support::{GATEWAY, INCARNATION, account_name, act, cl_ord_id, open_account, transfer};

@@ -8,7 +8,7 @@ use exchange_messages::extension::{Extended, IdCheck};
 use exchange_messages::terms::{Side, TimeInForce};
 use exchange_messages::{AccountId, CommandKind, ExchangeFrame, InstrumentId, OrderId};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair};
 use test_exchange::support;
 use test_exchange::support::{

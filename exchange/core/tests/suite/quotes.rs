@@ -14,7 +14,7 @@ use exchange_messages::{
     AccountId, AttachmentKind, CommandKind, EventData, ExchangeEvent, InstrumentId, Price, Qty,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::*;
 use wire::attachment::Attachment;

@@ -1,7 +1,7 @@
 //! Commands under rules 1 have the same events and the same state in every later release.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::Rules;

@@ -6,7 +6,7 @@ use exchange_messages::stops::StopLoss;
 use exchange_messages::terms::{Bands, OrderType, Phase, Side, Transfer};
 use exchange_messages::{Price, Qty};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, for_account, funds, lines, order, venue_with,
     with_terms,

@@ -4,7 +4,7 @@ use exchange::snapshot::SNAPSHOT_VERSION;
 use exchange::{EventSink, Exchange, Limits, SnapshotError};
 use exchange_messages::{Command, ExchangeFrame};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
 use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};

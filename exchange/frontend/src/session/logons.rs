@@ -181,7 +181,7 @@ impl ClientSessions {
             client.core.connection.as_ref().filter(|present| present.received_at > probed_at)
         {
             self.logons.pending.log_rejection(now, ConnectionRejection::AlreadyConnected, &identified);
-            let address = Some(present.address).filter(|_| identified.is_authenticated);
+            let address = identified.is_authenticated.then_some(present.address);
             let address = address.map_or_else(String::new, |address| format!(" from {address}"));
             let text = format!(
                 "this session is connected already{address}, and that client answers: one client at a time uses a session"

@@ -3,7 +3,7 @@
 use exchange_messages::{InstrumentId, Price, Qty};
 use market::{Candle, CandleStore, Candles, Resolution};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use wire::Nanos;
 

@@ -2,7 +2,7 @@
 
 use crate::consumer::Consumer;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::pair::{Coverage, Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::RulesVersion;

@@ -10,7 +10,7 @@ use exchange_messages::terms::*;
 use exchange_messages::{AttachmentKind, CommandKind, EventData, ExchangeEvent, Price, Qty};
 use orders::Books;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::*;
 use wire::command::*;

@@ -5,7 +5,7 @@
 mod target;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sbe::session::Heartbeat;
 use sbe::{ClientMessage, GatewayMessage, Message};
 use std::collections::BTreeSet;

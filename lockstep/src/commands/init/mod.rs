@@ -10,7 +10,6 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::{ApiKey, Shape, Transport, stdout};
 use node::Configuration;
 use ports::PortChooser;
-use rand::Rng as _;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -133,7 +132,7 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
     if cluster.has_web_node() {
         let key = |comp_id: &str| ApiKey {
             comp_id: comp_id.to_owned(),
-            token: format!("{:032x}", rand::rng().random::<u128>()),
+            token: format!("{:032x}", rand::random::<u128>()),
         };
         let client = cluster.has_example.then(|| key(KEY_COMP_ID));
         ApiKey::write_file(client.as_ref().map(|key| (KEY_NAME, key)), Some(&key(NODE_COMP_ID)), &keys)?;

@@ -7,7 +7,7 @@ use coordinator::fence::Stop;
 use coordinator::repair::{Repaired, repair};
 use coordinator::{Action, Answer, ClusterId};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::pin::Pin;

@@ -11,7 +11,7 @@ use crate::world::{PAIRS, Planted, World};
 use exchange::Limits;
 use exchange_messages::command::SetTrading;
 use exchange_messages::terms::{AccountStatus, Overdraft, Trading};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::BTreeMap;
 use test_exchange::support::{LIMITS, account_name, act, cl_ord_id};

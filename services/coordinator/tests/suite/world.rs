@@ -9,7 +9,7 @@ use coordinator::fence::Stop;
 use coordinator::{Action, Answer, ClusterId, Coordinator, Event};
 use exchange_messages::AccountName;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use transit::{Outcome, Shares, Step, StepResult};
 use wire::Nanos;

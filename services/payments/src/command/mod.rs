@@ -169,7 +169,6 @@ const EXIT_OPEN: u8 = 1;
 const EXIT_FAILED: u8 = 2;
 
 /// Runs the command of these arguments.
-#[must_use]
 pub fn run(arguments: Arguments) -> ExitCode {
     // Any command may create the database file, so make new files private to their owner before running one.
     node::args::keep_new_files_private();

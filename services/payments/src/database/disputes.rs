@@ -359,7 +359,7 @@ fn book(
         let entry = LedgerEntry {
             id: format!("dispute/{}/{}/{step}/{index}", dispute.id, part.name()),
             checkout: dispute.checkout.as_deref(),
-            seller: Some(&*part.account).filter(|_| !part.is_unowned()),
+            seller: (!part.is_unowned()).then_some(&*part.account),
             debit,
             credit,
             amount: amount.abs(),

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 pub(super) fn connector(settings: &TlsSettings) -> Result<MakeRustlsConnect, DatabaseError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = secrets::crypto_provider();
     let versions =
         [(2, &TLS12), (3, &TLS13)].into_iter().filter(|(minor, _)| settings.versions.contains(minor));
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))

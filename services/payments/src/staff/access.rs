@@ -5,9 +5,7 @@
 //! the member invalidates it.
 
 use crate::time::Time;
-use argon2::password_hash::rand_core::{OsRng, RngCore};
-use argon2::password_hash::{PasswordHash, PasswordHashString, PasswordHasher, PasswordVerifier, SaltString};
-use argon2::{ARGON2ID_IDENT, Argon2, Params};
+use argon2::{ARGON2ID_IDENT, Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
 use ring::hmac;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -65,7 +63,7 @@ pub struct Member {
     pub role: Role,
     /// The sellers whose payments the member may see. Empty means all.
     pub sellers: Vec<String>,
-    hash: PasswordHashString,
+    hash: PasswordHash,
 }
 
 impl Member {
@@ -76,7 +74,7 @@ impl Member {
     }
 
     fn sign(&self, purpose: &str, until: i64) -> String {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, self.hash.as_str().as_bytes());
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.hash.to_string().as_bytes());
         hex::encode(hmac::sign(&key, format!("{purpose}\n{}\n{until}", self.name).as_bytes()))
     }
 
@@ -145,8 +143,7 @@ impl Staff {
     pub fn verify(&self, name: &str, password: &str) -> Option<&Member> {
         let found = self.0.get(name);
         let member = found.or_else(|| self.0.values().next())?;
-        let fits =
-            Argon2::default().verify_password(password.as_bytes(), &member.hash.password_hash()).is_ok();
+        let fits = Argon2::default().verify_password(password.as_bytes(), &member.hash).is_ok();
         found.filter(|_| fits)
     }
 
@@ -167,20 +164,18 @@ pub fn is_equal(left: &str, right: &str) -> bool {
     left.len() == right.len() && left.bytes().zip(right.bytes()).fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
-fn hash_of(text: &str) -> Option<PasswordHashString> {
+fn hash_of(text: &str) -> Option<PasswordHash> {
     let hash = PasswordHash::new(text.trim()).ok()?;
     let params = Params::try_from(&hash).ok()?;
     let is_checkable = params.m_cost() <= MAX_MEMORY_KIB && params.t_cost() <= MAX_PASSES;
     let is_whole = hash.algorithm == ARGON2ID_IDENT && hash.salt.is_some() && hash.hash.is_some();
-    (is_checkable && is_whole).then(|| hash.serialize())
+    (is_checkable && is_whole).then_some(hash)
 }
 
 /// Makes a random password of 128 bits.
 #[must_use]
 pub fn random_password() -> String {
-    let mut bits = [0; 16];
-    OsRng.fill_bytes(&mut bits);
-    format!("{:032x}", u128::from_be_bytes(bits))
+    format!("{:032x}", rand::random::<u128>())
 }
 
 /// Hashes a password and formats the member's entry for the secrets file.
@@ -191,9 +186,7 @@ pub fn line(name: &str, role: Role, password: &str) -> Result<String, String> {
     if !(12..=128).contains(&password.len()) {
         return Err("a password has 12 to 128 bytes".to_owned());
     }
-    let salt = SaltString::generate(&mut OsRng);
-    let hash =
-        Argon2::default().hash_password(password.as_bytes(), &salt).map_err(|error| error.to_string())?;
+    let hash = Argon2::default().hash_password(password.as_bytes()).map_err(|error| error.to_string())?;
     let line = format!("{name:?} = {{ role = \"{}\", password = \"{hash}\" }}\n", role.name());
     let entries: BTreeMap<String, StaffEntry> = toml::from_str(&line).map_err(|error| error.to_string())?;
     Staff::new(&entries).map(|_| line)

@@ -14,10 +14,10 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
-fn form(visitor: &Visitor, action: &str, fields: &Markup, button: &str) -> Markup {
+fn form(visitor: &Visitor, action: &str, fields: &Html, button: &str) -> Html {
     html! {
         form.act method="post" action=(action) {
             (visitor.token())
@@ -90,9 +90,9 @@ pub(super) async fn write_off(
 }
 
 /// The forms that apply to a dispute.
-pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> Markup {
+pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> Html {
     if visitor.require(Role::Finance, "/debts").is_err() {
-        return Markup::default();
+        return Html::default();
     }
     let action = format!("/disputes/{}/decide", encode(&dispute.id));
     let orders: BTreeSet<_> =
@@ -127,13 +127,13 @@ pub(super) async fn dispute(
 }
 
 /// The form that releases an order's held money, if the visitor may use it.
-pub(super) fn release_form(visitor: &Visitor, checkout: &str, order: &Order) -> Markup {
+pub(super) fn release_form(visitor: &Visitor, checkout: &str, order: &Order) -> Html {
     let is_refused = order.release_refusal().is_some();
     let is_possible = order.status == OrderStatus::Success
         && !order.held_amount().is_zero()
         && (order.hold.is_some() || is_refused);
     if !is_possible || visitor.require(Role::Finance, "/debts").is_err() {
-        return Markup::default();
+        return Html::default();
     }
     // An order whose money the policy holds back has no releases yet.
     let name = order.hold.clone().unwrap_or_default().next_name("staff");

@@ -10,16 +10,16 @@ use crate::exports;
 use crate::money::{Amount, Currency};
 use axum::extract::State;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// The page shows this many rows. The totals and the file cover all.
 const MAX_ROWS: usize = 500;
 
-fn row(held: &HeldMoney) -> Vec<Markup> {
+fn row(held: &HeldMoney) -> Vec<Html> {
     let (seller, order) = match &held.order {
         Some((order, seller)) => (statements::link_to(seller, held.currency), text(order)),
-        None => (Markup::default(), text("a failed refund or a manual booking")),
+        None => (Html::default(), text("a failed refund or a manual booking")),
     };
     let until = html! { @if let Some(until) = held.until { (moment(until)) } };
     let [amount, reserved] = [held.amount, held.reserved].map(|amount| money(amount, held.currency));

@@ -1,5 +1,5 @@
 //! The layout of a page, and the elements that several pages share. Pages are built with `maud`, which escapes
-//! everything that is not already [`Markup`].
+//! everything that is not already [`Html`].
 
 use super::access::{Member, Role};
 use crate::money::{Amount, Currency};
@@ -8,7 +8,7 @@ use axum::http::header::{
 };
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::fmt::Display;
 
 /// Security headers that forbid scripts, third-party resources and framing.
@@ -43,13 +43,13 @@ const PAGES: [(&str, &str, Role); 13] = [
 const AMOUNT: &str = "<span class=\"number amount\">";
 
 /// A value as plain text, such as the content of a table's cell.
-pub(super) fn text(value: impl Display) -> Markup {
+pub(super) fn text(value: impl Display) -> Html {
     html! { (value) }
 }
 
 /// The navigation of a logged-in member. `here` is the current page's path, and `token` the hidden input with
 /// the CSRF token.
-pub(super) fn navigation(member: &Member, here: &str, token: &Markup) -> Markup {
+pub(super) fn navigation(member: &Member, here: &str, token: &Html) -> Html {
     html! {
         nav {
             @for (path, name, role) in PAGES {
@@ -63,7 +63,7 @@ pub(super) fn navigation(member: &Member, here: &str, token: &Markup) -> Markup 
 }
 
 /// Renders a full page with the given HTTP status.
-pub(super) fn page(status: StatusCode, title: &str, navigation: &Markup, content: &Markup) -> Response {
+pub(super) fn page(status: StatusCode, title: &str, navigation: &Html, content: &Html) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -103,9 +103,11 @@ pub(super) fn file(name: &str, content: impl Into<axum::body::Body>) -> Response
 }
 
 /// Renders a table. On narrow screens each row becomes a block, labelled with the column names.
-pub(super) fn table(columns: &[&str], rows: &[Vec<Markup>]) -> Markup {
-    let has_amounts =
-        |column: usize| rows.iter().any(|row| row.get(column).is_some_and(|cell| cell.0.starts_with(AMOUNT)));
+pub(super) fn table(columns: &[&str], rows: &[Vec<Html>]) -> Html {
+    let has_amounts = |column: usize| {
+        rows.iter()
+            .any(|row| row.get(column).is_some_and(|cell| cell.clone().into_string().starts_with(AMOUNT)))
+    };
     html! {
         table {
             thead { tr {
@@ -123,7 +125,7 @@ pub(super) fn table(columns: &[&str], rows: &[Vec<Markup>]) -> Markup {
 }
 
 /// An amount with its currency.
-pub(super) fn money(amount: Amount, currency: Currency) -> Markup {
+pub(super) fn money(amount: Amount, currency: Currency) -> Html {
     html! { span.number.amount { (amount.to_text(currency)) " " (currency) } }
 }
 
@@ -133,17 +135,17 @@ pub(super) fn words_of(name: &str) -> String {
 }
 
 /// A message that something went wrong.
-pub(super) fn alert(message: impl Display) -> Markup {
+pub(super) fn alert(message: impl Display) -> Html {
     html! { p.note.bad role="alert" { (message) } }
 }
 
 /// Renders a definition list, skipping labels without a value.
-pub(super) fn facts(facts: &[(&str, Option<Markup>)]) -> Markup {
+pub(super) fn facts(facts: &[(&str, Option<Html>)]) -> Html {
     html! { dl { @for (name, value) in facts { @if let Some(value) = value { dt { (name) } dd { (value) } } } } }
 }
 
 /// A hidden field of a form.
-pub(super) fn hidden(name: &str, value: impl Display) -> Markup {
+pub(super) fn hidden(name: &str, value: impl Display) -> Html {
     html! { input type="hidden" name=(name) value=(value); }
 }
 

@@ -16,7 +16,7 @@ use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
@@ -48,7 +48,7 @@ fn cursor(query: &Form) -> Option<(Time, String)> {
 }
 
 /// Renders a link to the page after the row `last`, if the current page is full.
-fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> Markup {
+fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> Html {
     html! {
         @if let Some((at, id)) = last.filter(|_| count == PAGE as usize) {
             p { a href={ (path) "?after=" (encode(&format!("{at}_{id}"))) } { "More" } }
@@ -57,7 +57,7 @@ fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> Markup {
 }
 
 /// A link to the payment, pay-out or dispute that a ledger's entry belongs to.
-fn known_link(known: &str) -> Markup {
+fn known_link(known: &str) -> Html {
     let (kind, id) = match Subject::of(known) {
         Subject::Checkout(id) => return html! { "payment " (link(id)) },
         Subject::PayOut(id) => ("pay-out", id),
@@ -66,7 +66,7 @@ fn known_link(known: &str) -> Markup {
     html! { (kind) " " a href={ "/" (kind) "s/" (encode(id)) } { (id) } }
 }
 
-fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Markup) -> Markup {
+fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Html) -> Html {
     let amount =
         |amount: Option<Amount>| amount.map_or(text("nothing"), |amount| money(amount, mismatch.currency));
     let amounts = html! {
@@ -74,7 +74,7 @@ fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Markup) -> Mark
         @if !mismatch.statement.is_empty() { " in " (mismatch.statement) }
     };
     // Mismatches that the service raises itself already include the remedy in their explanation.
-    let advice = Some(words::advice(mismatch.class.name())).filter(|_| mismatch.statement != OWN_STATEMENT);
+    let advice = (mismatch.statement != OWN_STATEMENT).then(|| words::advice(mismatch.class.name()));
     let facts = facts(&[
         ("What is wrong", Some(text(sentence(&mismatch.explanation)))),
         ("Amounts", Some(amounts)),
@@ -116,8 +116,8 @@ fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Markup) -> Mark
 }
 
 /// Renders the outcome of the booking that the visitor just made.
-fn outcome(booking: Option<&Booking>) -> Markup {
-    let Some(booking) = booking else { return Markup::default() };
+fn outcome(booking: Option<&Booking>) -> Html {
+    let Some(booking) = booking else { return Html::default() };
     let (class, role) = match booking.status {
         BookingStatus::Done => ("done", "status"),
         BookingStatus::Pending => ("", "status"),
@@ -242,7 +242,7 @@ pub(super) async fn compare(
     Ok(redirect("/mismatches"))
 }
 
-fn booking_row(booking: &Booking, is_in_effect: bool, token: &Markup) -> Vec<Markup> {
+fn booking_row(booking: &Booking, is_in_effect: bool, token: &Html) -> Vec<Html> {
     let state = match (booking.status, &booking.reverses) {
         (BookingStatus::Pending, _) => html! { span.wait { "waits for the wallet" } },
         (BookingStatus::Rejected, _) => {

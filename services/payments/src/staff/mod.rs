@@ -50,7 +50,7 @@ use axum::routing::{get, post};
 use futures_util::{StreamExt, stream};
 use html::{alert, hidden, page};
 use http_common::server::Peer;
-use maud::{Markup, html};
+use maud::{Html, html};
 use reader::Reader;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -159,7 +159,7 @@ pub(crate) fn router(pages: Pages) -> Router {
 
 /// Renders an error page.
 fn error_page(status: StatusCode, title: &str, reason: &str) -> Response {
-    page(status, title, &Markup::default(), &html! { p { (reason) } p { a href="/" { "All payments" } } })
+    page(status, title, &Html::default(), &html! { p { (reason) } p { a href="/" { "All payments" } } })
 }
 
 /// Redirects with 303 See Other, as after a form submission.
@@ -206,11 +206,11 @@ pub(crate) struct Visitor {
 
 impl Visitor {
     /// The hidden input with the CSRF token, which every form must include.
-    fn token(&self) -> Markup {
+    fn token(&self) -> Html {
         hidden("token", &self.form_token)
     }
 
-    fn page(&self, title: &str, here: &str, content: &Markup) -> Response {
+    fn page(&self, title: &str, here: &str, content: &Html) -> Response {
         let content = html! {
             @if let Some(obstacle) = &self.obstacle {
                 (alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}.")))
@@ -304,7 +304,7 @@ fn login_form(status: StatusCode, next: &str, note: &str) -> Response {
             button.main { "Log in" }
         }
     };
-    page(status, "Payments", &Markup::default(), &content)
+    page(status, "Payments", &Html::default(), &content)
 }
 
 async fn log_in(

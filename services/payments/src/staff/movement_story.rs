@@ -20,7 +20,7 @@ use crate::time::Time;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 fn not_found(kind: Kind) -> Failure {
     Failure::new(
@@ -80,8 +80,8 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
     Ok(steps)
 }
 
-fn actions(visitor: &Visitor, movement: &Movement) -> Markup {
-    let Some(reason) = movement.stopped.clone() else { return Markup::default() };
+fn actions(visitor: &Visitor, movement: &Movement) -> Html {
+    let Some(reason) = movement.stopped.clone() else { return Html::default() };
     let (path, giving_up) = match movement.kind {
         Kind::PayOut => (
             lists::path(movement),
@@ -96,7 +96,7 @@ fn actions(visitor: &Visitor, movement: &Movement) -> Markup {
     story::actions(visitor, &path, &lists::reason_for(&visitor.member, movement, reason), giving_up)
 }
 
-fn reversal_table(reversals: &[Reversal], currency: Currency) -> Markup {
+fn reversal_table(reversals: &[Reversal], currency: Currency) -> Html {
     let row = |reversal: &Reversal| {
         vec![
             moment(reversal.created_at),
@@ -137,7 +137,11 @@ pub(super) async fn show(
         ("State", Some(lists::state(&movement))),
         ("Amount", Some(lists::amount(member, &movement))),
         ("Fee", movement.fee.filter(|_| is_whole).map(|fee| money(fee, currency))),
-        ("Seller", Some(lists::accounts(member, &movement)).filter(|accounts| !accounts.0.is_empty())),
+        (
+            "Seller",
+            Some(lists::accounts(member, &movement))
+                .filter(|accounts| !accounts.clone().into_string().is_empty()),
+        ),
         ("Destination", plain(&movement.destination)),
         ("Payment", movement.checkout.as_deref().map(link)),
         ("Order", plain(&movement.order)),

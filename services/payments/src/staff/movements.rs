@@ -18,7 +18,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The section of the staff pages for pay-outs, refunds or disputes.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +79,7 @@ pub(super) fn path(movement: &Movement) -> String {
     format!("{}/{}", section(movement.kind).path, key.join("/"))
 }
 
-pub(super) fn link(movement: &Movement) -> Markup {
+pub(super) fn link(movement: &Movement) -> Html {
     html! { a class=[(movement.id.len() <= 28).then_some("id")] href=(path(movement)) { (movement.id) } }
 }
 
@@ -106,7 +106,7 @@ pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -
 
 /// Renders the amount of a pay-out, refund or dispute. If it also involves sellers that the staff member may
 /// not see, only the shares of the visible sellers are summed.
-pub(super) fn amount(member: &Member, movement: &Movement) -> Markup {
+pub(super) fn amount(member: &Member, movement: &Movement) -> Html {
     if is_whole(member, movement) {
         return movement.amount.map_or(text("all of it"), |amount| money(amount, movement.currency));
     }
@@ -115,7 +115,7 @@ pub(super) fn amount(member: &Member, movement: &Movement) -> Markup {
 }
 
 /// Links to the statements of the accounts that the member sees.
-pub(super) fn accounts(member: &Member, movement: &Movement) -> Markup {
+pub(super) fn accounts(member: &Member, movement: &Movement) -> Html {
     html! {
         @for (index, account) in movement.accounts.iter().filter(|account| member.sees(account)).enumerate() {
             @if index > 0 { ", " }
@@ -124,7 +124,7 @@ pub(super) fn accounts(member: &Member, movement: &Movement) -> Markup {
     }
 }
 
-pub(super) fn state(movement: &Movement) -> Markup {
+pub(super) fn state(movement: &Movement) -> Html {
     let class = match movement.status.as_str() {
         "PAID" | "DONE" | "WON" => "good",
         "FAILED" | "RETURNED" | "LOST" => "bad",
@@ -141,11 +141,11 @@ pub(super) fn state(movement: &Movement) -> Markup {
 }
 
 /// Renders a dispute's evidence deadline, if evidence is still awaited.
-pub(super) fn evidence_due(movement: &Movement) -> Option<Markup> {
+pub(super) fn evidence_due(movement: &Movement) -> Option<Html> {
     movement.evidence_due.filter(|_| matches!(&*movement.status, "EVIDENCE_DUE" | "INQUIRY")).map(moment)
 }
 
-fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &Member) -> Markup {
+fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &Member) -> Html {
     let row = |movement: &Movement| {
         let related = movement.checkout.as_deref().map(payments::link);
         vec![
@@ -169,7 +169,7 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
 
 /// Renders one table each for the pay-outs, refunds and disputes in `found`, leaving out those that the staff
 /// member may not see.
-pub(super) fn tables(found: &[Movement], member: &Member) -> Markup {
+pub(super) fn tables(found: &[Movement], member: &Member) -> Html {
     let of_kind =
         |kind| found.iter().filter(move |movement| movement.kind == kind && is_seen(member, movement));
     html! {

@@ -8,7 +8,7 @@ use crate::money::Amount;
 use crate::time::Time;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 pub(super) const PAGE: u32 = 50;
@@ -86,7 +86,7 @@ pub(super) fn search_of(query: &Form, member: &Member, now: Time) -> Result<Sear
 }
 
 /// The state of a payment in a word or two.
-fn state(found: &Found) -> Markup {
+fn state(found: &Found) -> Html {
     let all = |status: &str| found.orders.iter().all(|order| order.status == status);
     html! {
         @if found.stopped.is_some() {
@@ -114,17 +114,17 @@ pub(super) fn buyer(info: &str) -> String {
 }
 
 /// Renders a timestamp to the second, with the full value as a tooltip.
-pub(super) fn moment(time: Time) -> Markup {
+pub(super) fn moment(time: Time) -> Html {
     let full = time.to_string();
     html! { span.number title=(full) { (&full[..10]) " " (&full[11..19]) } }
 }
 
-pub(super) fn link(id: &str) -> Markup {
+pub(super) fn link(id: &str) -> Html {
     // Only short ids are kept on one line. Long ones may wrap.
     html! { a class=[(id.len() <= 24).then_some("id")] href={ "/payments/" (encode(id)) } { (id) } }
 }
 
-fn row(found: &Found, member: &Member) -> Vec<Markup> {
+fn row(found: &Found, member: &Member) -> Vec<Html> {
     let visible = || found.orders.iter().filter(|order| member.sees(&order.seller));
     let amount: Amount = visible().map(|order| order.amount).sum();
     let mut sellers: Vec<&str> = visible().map(|order| order.seller.as_str()).collect();
@@ -141,7 +141,7 @@ fn row(found: &Found, member: &Member) -> Vec<Markup> {
 
 /// Renders a search form. `label` labels the text field, and `states` lists the state filter's (value, label)
 /// pairs.
-pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) -> Markup {
+pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) -> Html {
     html! {
         form.search role="search" {
             label.wide { (label) input type="search" name="q" value=(field(query, "q")); }
@@ -158,7 +158,7 @@ pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) ->
 }
 
 /// The fields for the first and the last day of a period.
-pub(super) fn period_fields(query: &Form) -> Markup {
+pub(super) fn period_fields(query: &Form) -> Html {
     html! {
         label { "From" input type="date" name="from" value=(field(query, "from")); }
         label { "Until" input type="date" name="until" value=(field(query, "until")); }
@@ -166,7 +166,7 @@ pub(super) fn period_fields(query: &Form) -> Markup {
 }
 
 /// A link to `path` with the same query, and with another value for one field.
-pub(super) fn query_link(path: &str, query: &Form, changed: &str, value: &str, name: &str) -> Markup {
+pub(super) fn query_link(path: &str, query: &Form, changed: &str, value: &str, name: &str) -> Html {
     let mut link = form_urlencoded::Serializer::new(String::new());
     let kept = query
         .iter()
@@ -183,7 +183,7 @@ pub(super) fn list_links(
     query: &Form,
     skip: u32,
     count: usize,
-) -> Markup {
+) -> Html {
     let page = skip / PAGE;
     let link = |page: u32, name: &str| query_link(path, query, "page", &page.to_string(), name);
     html! {

@@ -16,12 +16,12 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of rows shown per queue.
 const MOST: u32 = 200;
 
-pub(super) fn resend_form(visitor: &Visitor, path: &str, fields: &Markup) -> Markup {
+pub(super) fn resend_form(visitor: &Visitor, path: &str, fields: &Html) -> Html {
     html! { form method="post" action={ (path) "/resend" } { (visitor.token()) (fields) button { "Resend" } } }
 }
 
@@ -35,26 +35,20 @@ pub(super) async fn stopped(State(pages): State<Pages>, visitor: Visitor) -> Res
     };
     let (payments, others, debts) = pages.0.reader.run(look).await?;
     let mut rows = Vec::new();
-    let mut add = |at, what: Markup, reason: &Option<String>, path: &str, fields: Markup| {
+    let mut add = |at, what: Html, reason: &Option<String>, path: &str, fields: Html| {
         let resend = resend_form(&visitor, path, &fields);
         rows.push((at, vec![moment(at), what, text(reason.as_deref().unwrap_or_default()), resend]));
     };
     for found in &payments {
         let path = format!("/payments/{}", encode(&found.id));
-        add(
-            found.created_at,
-            html! { "payment " (link(&found.id)) },
-            &found.stopped,
-            &path,
-            Markup::default(),
-        );
+        add(found.created_at, html! { "payment " (link(&found.id)) }, &found.stopped, &path, Html::default());
     }
     for found in &others {
         let what =
             html! { (movements::section(found.kind).name.to_lowercase()) " " (movements::link(found)) };
         let reason =
             found.stopped.clone().map(|reason| movements::reason_for(&visitor.member, found, reason));
-        add(found.created_at, what, &reason, &movements::path(found), Markup::default());
+        add(found.created_at, what, &reason, &movements::path(found), Html::default());
     }
     for debt in
         debts.iter().filter(|debt| debt.progress.stopped.is_some() && visitor.member.sees(&debt.account))
@@ -160,7 +154,7 @@ pub(super) async fn webhooks(State(pages): State<Pages>, visitor: Visitor) -> Re
         let state = match (&delivery.stopped, delivery.due) {
             (Some(_), _) => html! { span.bad { "stopped" } },
             (None, Some(due)) => html! { "again at " (moment(due)) },
-            (None, None) => Markup::default(),
+            (None, None) => Html::default(),
         };
         let fields = html! { (hidden("event", &delivery.event)) (hidden("url", &delivery.url)) };
         vec![

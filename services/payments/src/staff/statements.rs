@@ -12,7 +12,7 @@ use crate::money::{Amount, Currency};
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 fn parameters(query: &Form) -> Parameters {
     let [currency, from, until, after] =
@@ -38,11 +38,11 @@ fn split<T>(result: Result<T, StatementError>) -> Result<Result<T, String>, Data
 }
 
 /// A link to an account's statement.
-pub(super) fn link_to(account: &str, currency: Currency) -> Markup {
+pub(super) fn link_to(account: &str, currency: Currency) -> Html {
     html! { a href={ "/statement?account=" (encode(account)) "&currency=" (currency) } { (account) } }
 }
 
-fn form(query: &Form, visitor: &Visitor) -> Markup {
+fn form(query: &Form, visitor: &Visitor) -> Html {
     html! {
         form.search {
             label.wide { "Account" input name="account" value=(field(query, "account")) list="sellers" required; }
@@ -54,7 +54,7 @@ fn form(query: &Form, visitor: &Visitor) -> Markup {
     }
 }
 
-fn summary(page: &Page) -> Markup {
+fn summary(page: &Page) -> Html {
     let money = |amount: Amount| money(amount, page.request.currency);
     let unless_zero = |amount: Amount| (!amount.is_zero()).then(|| money(amount));
     let strong = |amount: Amount| Some(html! { strong { (money(amount)) } });
@@ -74,7 +74,7 @@ fn summary(page: &Page) -> Markup {
     html! { div.sums { (facts(&rows)) } }
 }
 
-fn row(line: &Line, currency: Currency) -> Vec<Markup> {
+fn row(line: &Line, currency: Currency) -> Vec<Html> {
     let reference = html! { span class=[(line.reference.len() <= 28).then_some("id")] { (line.reference) } };
     let reference = match line.kind.as_str() {
         kind if kind.ends_with("pay_out") => {
@@ -100,7 +100,7 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Failure> {
     let mut query = form_of(query.unwrap_or_default().as_bytes());
-    let respond = |query: &Form, content: &Markup| {
+    let respond = |query: &Form, content: &Html| {
         Ok(visitor.page("Statement", "/statement", &html! { (form(query, &visitor)) (content) }))
     };
     if field(&query, "account").is_empty() {

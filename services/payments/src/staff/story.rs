@@ -16,7 +16,7 @@ use crate::time::Time;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of webhook deliveries shown in a history.
 pub(super) const MOST_DELIVERIES: u32 = 500;
@@ -158,7 +158,7 @@ pub(super) fn delivery_step(delivery: &Delivery) -> Step {
 }
 
 /// Renders the steps as a chronological list.
-pub(super) fn timeline(mut steps: Vec<Step>) -> Markup {
+pub(super) fn timeline(mut steps: Vec<Step>) -> Html {
     // The sort is stable, so steps with the same timestamp keep their recorded order.
     steps.sort_by_key(|(at, ..)| *at);
     let class = |tone| match tone {
@@ -182,7 +182,7 @@ pub(super) fn timeline(mut steps: Vec<Step>) -> Markup {
 
 /// Renders the Resend and Give up forms for the dead-lettered item at `path`. `giving_up` explains the
 /// consequence of giving it up.
-pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> Markup {
+pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> Html {
     html! {
         div.note.bad role="alert" {
             p { (reason) }
@@ -237,7 +237,7 @@ pub(super) async fn show(
         @if let Some(reason) = &checkout.stopped {
             (actions(&visitor, &path, reason, "the buyer gets back what no seller has"))
         } @else if let Some(reason) = checkout.refused_release().filter(|_| is_whole) {
-            div.note.bad role="alert" { p { (reason) } (queues::resend_form(&visitor, &path, &Markup::default())) }
+            div.note.bad role="alert" { p { (reason) } (queues::resend_form(&visitor, &path, &Html::default())) }
         }
         @if is_whole {
             p {
@@ -255,7 +255,7 @@ pub(super) async fn show(
     Ok(visitor.page(&format!("Payment {}", checkout.id), "", &content))
 }
 
-fn details(story: &Story) -> Markup {
+fn details(story: &Story) -> Html {
     let row = |session: &crate::pay_in::Session| {
         let id = |id: &Option<String>| text(id.as_deref().unwrap_or("none yet"));
         let state = word(&SessionState::NAMES, &session.state);

@@ -8,7 +8,7 @@ use payments::dispute::{
 use payments::money::{Amount, Currency};
 use payments::time::Time;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use http_common::client::HttpClient;
 use payments::money::Amount;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -4,7 +4,7 @@ use crate::support::embedded::{DAY, Embedded};
 use crate::support::world::pause;
 use payments::money::{Amount, Currency};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use test_support::wait::Deadline;

@@ -8,7 +8,7 @@ use payments::pay_in::{
 };
 use payments::time::Time;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

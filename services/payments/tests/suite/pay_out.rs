@@ -6,7 +6,7 @@ use payments::pay_out::{Action, Input, PayOut, PayOutReport, PayOutStatus, Provi
 use payments::time::Time;
 use payments::wallet::HoldState;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use crate::support::books::{
 };
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::mem::take;
 
 const DAYS: u32 = 6;

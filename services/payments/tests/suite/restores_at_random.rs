@@ -14,7 +14,7 @@ use crate::support::embedded::{DAY, Embedded};
 use payments::money::Amount;
 use payments::time::Time;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use test_support::wait::Deadline;

@@ -10,7 +10,7 @@ use payments::pay_in::{
     Action, Checkout, Input, Order, RefundReport, RefundState, SessionReport, SessionState,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use market::{Candle, ClosedCandle, Resolution};
 use persist::Reader;
 use publisher::{DepthFeed, FIRST_FEED_REFERENCE, Feed};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support;

@@ -1,7 +1,7 @@
 //! What several tests need: the events of a command, and long random runs of the engine.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION, TestVenue};
 use wire::command::RulesVersion;

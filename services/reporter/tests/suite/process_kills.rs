@@ -9,7 +9,7 @@ use journal::{Expected, Stream, scan_with_archive};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, NodeArgs, NodeEntry, Shutdown};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use reporter::ReporterNode;
 use reporter::parts::Table;
 use std::collections::{BTreeMap, BTreeSet};

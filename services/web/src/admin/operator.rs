@@ -72,8 +72,8 @@ fn signed_challenge(admin: &Admin, token: &str) -> Option<(String, Vec<u8>)> {
     let is_own =
         [admin.control.known_instance(), Some(admin.app.configuration.cluster_id())].contains(&cluster);
     let is_recent = at.abs_diff(admin.app.clock.now().0) <= SIGN_IN_VALIDITY.0;
-    Some((format!("{SIGN_IN_PREFIX}{challenge}"), BASE64_STANDARD.decode(signature).ok()?))
-        .filter(|_| is_own && is_recent)
+    let signature = BASE64_STANDARD.decode(signature).ok()?;
+    (is_own && is_recent).then(|| (format!("{SIGN_IN_PREFIX}{challenge}"), signature))
 }
 
 impl Operator {

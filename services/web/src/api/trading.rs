@@ -554,7 +554,7 @@ fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
 
 /// A request of a batch or on a WebSocket, with its fields.
 fn read_request(mut fields: Fields) -> Result<(&'static str, Fields), Problem> {
-    let mut requests = SmallVec::<[_; 1]>::new();
+    let mut requests = SmallVec::<_, 1>::new();
     for name in REQUESTS {
         requests.extend(fields.object(name)?.map(|request| (name, request)));
     }

@@ -10,7 +10,7 @@ use crate::wallet::{FurtherEntry, Posting, PostingKind};
 use exchange_messages::event::{FIRST_SKIPPABLE_KIND, RulesActivated};
 use exchange_messages::{AccountId, InstrumentId, Money};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::sync::RwLock;
 use test_exchange::pair::{Draw, Generator, Pair, WITH_CONTRACTS};

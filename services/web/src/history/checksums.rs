@@ -213,7 +213,7 @@ impl CheckedFile {
 mod tests {
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn a_read_fails_exactly_if_a_flipped_bit_is_in_one_of_its_checked_blocks() {

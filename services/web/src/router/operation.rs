@@ -22,7 +22,7 @@ pub(crate) struct Currency {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnedOperation {
     kind: ActionKind,
-    body: SmallVec<[u8; size_of::<Transfer>()]>,
+    body: SmallVec<u8, { size_of::<Transfer>() }>,
     attachments: AttachmentBuffer,
     is_linked: bool,
 }
@@ -30,7 +30,7 @@ pub(crate) struct OwnedOperation {
 impl OwnedOperation {
     /// An operation that is not linked and has no attachments.
     pub(crate) fn new<B: ActionBody>(body: &B) -> Self {
-        let body = SmallVec::from_slice(body.as_bytes());
+        let body = SmallVec::from(body.as_bytes());
         Self { kind: B::ACTION, body, attachments: AttachmentBuffer::default(), is_linked: false }
     }
 
@@ -38,7 +38,7 @@ impl OwnedOperation {
     pub(crate) fn of(operation: &Operation<'_>) -> Self {
         let mut attachments = AttachmentBuffer::default();
         attachments.set(operation.attachments);
-        let (kind, body) = (operation.action.kind(), SmallVec::from_slice(operation.action.bytes()));
+        let (kind, body) = (operation.action.kind(), SmallVec::from(operation.action.bytes()));
         Self { kind, body, attachments, is_linked: operation.is_linked }
     }
 

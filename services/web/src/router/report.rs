@@ -42,7 +42,7 @@ pub(crate) struct LedgerReport {
     /// The currency of the amount and the balances. The report for a retry omits it.
     pub(crate) currency: Option<CurrencyCode>,
     /// The resulting balances of the requester's own accounts.
-    pub(crate) balances: SmallVec<[ReportedBalance; 2]>,
+    pub(crate) balances: SmallVec<ReportedBalance, 2>,
 }
 
 /// Whether the engine executed or rejected a ledger operation.

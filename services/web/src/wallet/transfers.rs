@@ -242,7 +242,7 @@ impl TransferIndex {
 
     /// Prefetches the memory that [`TransferIndex::insert`] will write to for these requests.
     pub(super) fn prefetch(&self, owner: ParticipantId, ids: impl Iterator<Item = ClOrdId>) {
-        let mut hashes = SmallVec::<[u64; MAX_OPERATIONS]>::new();
+        let mut hashes = SmallVec::<u64, MAX_OPERATIONS>::new();
         hashes.extend(ids.map(|id| self.hash(owner, IdKind::Request, transmute!(id))));
         self.recent.prefetch(&hashes);
     }

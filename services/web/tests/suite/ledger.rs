@@ -4,7 +4,7 @@
 use exchange_messages::terms::Checks;
 use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::pair::{ACCOUNTS, CURRENCIES, Draw, Generator, INSTRUMENTS, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};

@@ -244,7 +244,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 1, 1, 1), 31_001);
     /// The first processes run a configured node each. The others are consoles.

@@ -1,7 +1,7 @@
 //! Fault injection for rehearsals and tests: drops, duplicates and reorders received datagrams.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::net::SocketAddr;
 
 /// Rates of the injected faults. The default injects none.

@@ -75,7 +75,7 @@ impl KernelReader {
         let now = if self.verifier.is_some() && filled > 0 { system_time() } else { Nanos(0) };
         let mut datagrams = 0;
         for (meta, buffer) in
-            self.metas[..filled].iter().zip(self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN))
+            self.metas[..filled].iter().zip(self.buffers.as_chunks_mut::<RECEIVE_BUFFER_LEN>().0)
         {
             // Count an empty datagram here, since the loop below skips it. None of our protocols sends one.
             datagrams += usize::from(meta.len == 0);
@@ -104,7 +104,7 @@ impl KernelReader {
 
     /// Returns the number of buffers that the kernel has filled.
     fn fill(&mut self, socket: &UdpSocket, state: &UdpSocketState) -> io::Result<usize> {
-        let mut chunks = self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN);
+        let mut chunks = self.buffers.as_chunks_mut::<RECEIVE_BUFFER_LEN>().0.iter_mut();
         let mut slices: [IoSliceMut<'_>; RECEIVE_BUFFERS] =
             std::array::from_fn(|_| IoSliceMut::new(chunks.next().expect("one buffer for each slice")));
         let mut result = state.recv(UdpSockRef::from(socket), &mut slices, &mut self.metas);

@@ -6,8 +6,6 @@ use crate::kernel_reader::system_time;
 use crate::udp::SendOutcome;
 use crate::unicast::{Members, send_to_each};
 use quinn_udp::{UdpSockRef, UdpSocketState};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use seal::{DatagramSealer, Key, SEAL_LEN, SenderId};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -37,7 +35,7 @@ impl KernelWriter {
         members: Option<Members>,
     ) -> Self {
         let sealer = key.map(|key| {
-            let sender = SenderId::new(SmallRng::from_os_rng().random());
+            let sender = SenderId::new(rand::random());
             Box::new(DatagramSealer::encrypting(key, sender, MAX_SEALED_BATCH_BYTES))
         });
         Self { socket, state, sealer, members }

@@ -5,7 +5,7 @@ use bus::mold::RequestPacket;
 use bus::{Delivery, Destination, GapConfig, Publisher, PublisherConfig, Receiver, Session, StreamKind};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use wire::Nanos;

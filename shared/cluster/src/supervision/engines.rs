@@ -126,7 +126,7 @@ impl Supervisor {
         let other = available.iter().copied().find(|node| Some(*node) != successor);
         let wrong =
             self.heartbeat_of(now, hot).is_some_and(|heartbeat| self.control.is_fenced(hot, heartbeat.token));
-        (successor, other.or(successor).or(Some(hot).filter(|_| !wrong)))
+        (successor, other.or(successor).or((!wrong).then_some(hot)))
     }
 
     /// If another ready engine is ahead of the hot engine, returns the hot engine's sequence number and the

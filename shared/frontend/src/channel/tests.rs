@@ -125,7 +125,7 @@ impl Client {
     fn connect(gateway: &TlsGateway, certified_key: Option<&CertifiedKey>) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add(gateway.own.certificate.der().clone()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = secrets::crypto_provider();
         let config =
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let config = config.with_root_certificates(roots);

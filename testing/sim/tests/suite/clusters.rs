@@ -5,7 +5,7 @@ use coordinator::{Action, Answer, ClusterId, Coordinator, Event, Request};
 use exchange_messages::event::{EventData, RejectReason};
 use exchange_messages::{AccountName, ClOrdId, CurrencyCode, ExchangeEvent};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sim::clients::LedgerAnswer;
 use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
 use simulator::plan::Plan;

@@ -6,7 +6,7 @@ use exchange_messages::ExchangeEvent;
 use exchange_messages::event::{EventData, RejectReason};
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sim::{ExchangeRun as _, LedgerRequests as _, Simulation, plans};
 use simulator::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};

@@ -120,7 +120,7 @@ impl Model {
             && t.lead.share <= 100
             && t.maker_fee <= 1_000_000
             && t.taker_fee <= 1_000_000;
-        let market = Some(t).filter(|_| !taken && currency && sane).and_then(|t| self.new_market(t));
+        let market = (!taken && currency && sane).then_some(t).and_then(|t| self.new_market(t));
         let (Ok(controls), Some((t, market))) = (self.attached_controls(), market) else {
             return Err(RejectReason::InstrumentRefused);
         };

@@ -7,7 +7,7 @@ use crate::goals::{Goals, Weight};
 use anyhow::{Context, anyhow, ensure};
 use node::Shutdown;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::Path;

@@ -16,7 +16,7 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use wire::Nanos;

@@ -9,7 +9,7 @@ use hdrhistogram::Histogram;
 use launcher::LocalCluster;
 use node::{Clock, Configuration};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::process::{Pid, getpid};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -15,7 +15,7 @@ use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
 use node::{Configuration, Shutdown};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::process::Pid;
 use serde_json::Value;
 use std::io::Write;

@@ -8,7 +8,7 @@ use anyhow::Context;
 use cluster::Role;
 use cluster::status::Detail;
 use node::NodeEntry;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use wire::{Nanos, NodeId, Seq};
 
@@ -34,7 +34,7 @@ impl Selection<'_> {
         &self,
         injection: &Injection,
         struck: &[Target],
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
     ) -> anyhow::Result<Vec<Target>> {
         let mut targets = self.choose_nodes(injection, struck, rng)?;
         if injection.kind.strikes_processes() {
@@ -57,7 +57,7 @@ impl Selection<'_> {
         &self,
         injection: &Injection,
         struck: &[Target],
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
     ) -> anyhow::Result<Vec<Target>> {
         let (kind, configuration) = (injection.kind, self.cluster.configuration());
         let roles = match &injection.selector {

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, ensure};
 use journal::{Expected, HEADER_LEN, scan};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 use std::fmt;

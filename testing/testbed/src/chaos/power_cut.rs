@@ -20,7 +20,7 @@ use launcher::{LocalCluster, LocalPlan};
 use node::configuration::Durability;
 use node::{Clock, Configuration, Shutdown};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::fmt::Write as _;
 use std::io::Write;
 use std::path::{Path, PathBuf};

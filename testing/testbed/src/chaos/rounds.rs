@@ -12,7 +12,7 @@ use cluster::status::Detail;
 use exchange_config::ExchangeConfiguration as _;
 use node::{Clock, Configuration, Shutdown};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;

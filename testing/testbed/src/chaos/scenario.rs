@@ -5,7 +5,7 @@ use cluster::Role;
 use node::Configuration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Which faults the cluster under test permits beyond signals to processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -277,7 +277,7 @@ const LOSSY_PERCENT: u32 = 20;
 const SECOND_FAULT_PERCENT: u32 = 35;
 
 /// Draws a random fault of all kinds that the cluster permits, such that the checker's promises still hold.
-fn draw_fault(rng: &mut impl Rng, capabilities: Capabilities) -> Fault {
+fn draw_fault(rng: &mut impl RngExt, capabilities: Capabilities) -> Fault {
     // A partition strikes many nodes and a full disk lasts long: no other fault overlaps them.
     let alone = [
         (capabilities.network_namespaces, Fault::of(FaultKind::Partition, &ROLES)),
@@ -309,7 +309,7 @@ fn draw_fault(rng: &mut impl Rng, capabilities: Capabilities) -> Fault {
 }
 
 /// One fault of one node.
-fn draw_injection(rng: &mut impl Rng, capabilities: Capabilities) -> Injection {
+fn draw_injection(rng: &mut impl RngExt, capabilities: Capabilities) -> Injection {
     const KINDS: [FaultKind; 6] = [
         FaultKind::Kill,
         FaultKind::Freeze,

@@ -6,7 +6,7 @@ use fix::Config;
 use fix::tags::{self, msg_type};
 use node::Clock;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::fmt::{self, Write as _};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};

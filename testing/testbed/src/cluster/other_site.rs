@@ -6,7 +6,7 @@ use journal::{Expected, ScannedRecord};
 use node::Configuration;
 use node::configuration::Relay;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use std::ffi::OsString;
 use std::fs::File;

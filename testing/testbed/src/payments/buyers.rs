@@ -4,7 +4,7 @@ use super::services::{Client, Services, json_of};
 use anyhow::ensure;
 use node::Clock;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;

@@ -21,7 +21,7 @@ use node::Shutdown;
 use operator::Operator;
 use progress::Progress;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use services::{Client, Service, Services, Setup};
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use anyhow::{Context, bail, ensure};
 use exchange_messages::AccountName;
 use launcher::token_of;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use cluster::Role;
 use launcher::LocalPlan;
 use node::{Configuration, NodeEntry, Shutdown};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};

@@ -10,7 +10,7 @@ use exchange_messages::{CurrencyId, Money};
 use launcher::{LocalPlan, Shape};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use test_support::wait;
@@ -305,7 +305,7 @@ fn draw(random: &mut SmallRng, number: usize, holds: &mut Vec<usize>) -> Action 
     if number % 4 == 1 && number / 4 + 1 < ACCOUNTS.len() {
         return Action::Open(ACCOUNTS[number / 4 + 1]);
     }
-    let mut accounts: [_; 3] = ACCOUNTS.choose_multiple_array(random).unwrap();
+    let mut accounts: [_; 3] = ACCOUNTS.sample_array(random).unwrap();
     if random.random() && !accounts.contains(&TREASURY) {
         accounts[0] = TREASURY;
     }

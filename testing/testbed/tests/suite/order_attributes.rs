@@ -15,7 +15,7 @@ use exchange_messages::{InstrumentId, OrderId, Price, Qty};
 use launcher::{LocalPlan, Shape};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};

@@ -48,7 +48,7 @@ impl Authority {
         roots.add(self.certificate.der().clone()).unwrap();
         let (certificate, key) = self.sign(name);
         let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = secrets::crypto_provider();
         let config =
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let config = config.with_root_certificates(roots);

@@ -19,7 +19,7 @@ use launcher::{DEVELOPMENT_SECTIONS, Shape, Transport};
 use node::{Configuration, console_name};
 use nodes::{PlannedNode, nodes_of_host, write_process};
 use ports::PortChooser;
-use rand::Rng as _;
+use rand::RngExt as _;
 use secure::Secrets;
 use std::fmt::Write as _;
 use std::fs::File;

@@ -19,7 +19,7 @@ use exchange_messages::{
 };
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use test_exchange::support::{
     ALICE, BANK, BOB, EUR, HOUSE, LIMITS, OwnedEvent, SentEvent, account_name, act, cancel, define, lines,
     order, replace, replace_with_terms, with_terms,

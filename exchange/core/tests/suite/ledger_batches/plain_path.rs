@@ -18,7 +18,7 @@ use exchange_messages::{
 };
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, CAROL, EUR, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, SAVINGS, SentEvent,

@@ -165,7 +165,7 @@ mod tests {
     use crate::FieldTable;
     use rand::rngs::SmallRng;
     use rand::seq::IndexedRandom;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn valid_value(format: Option<Format>) -> &'static str {
         match format {

@@ -1,7 +1,7 @@
 //! The inputs of a fuzz target: its committed corpus, and random ones.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use std::path::Path;
 
 /// Runs a target over its corpus and over `random_inputs` random inputs.

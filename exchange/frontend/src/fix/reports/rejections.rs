@@ -92,10 +92,10 @@ pub(crate) struct GatewayReportId {
 impl GatewayReportId {
     pub(super) fn write(&self, f: &mut Fields<'_>, tag: u32) {
         let cluster::GatewayInstance { gateway, incarnation } = self.instance;
-        let mut id = smallvec::SmallVec::<[u8; 64]>::new();
+        let mut id = smallvec::SmallVec::<u8, 64>::new();
         for (before, number) in [(b'G', gateway.0.into()), (b'-', incarnation.0.into()), (b'-', self.count)] {
             id.push(before);
-            id.extend_from_slice(itoa::Buffer::new().format::<u64>(number).as_bytes());
+            id.extend(itoa::Buffer::new().format::<u64>(number).as_bytes());
         }
         f.bytes(tag, &id);
     }

@@ -216,7 +216,7 @@ impl RejectionReason {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RejectedOrder {
     pub(crate) cl_ord_id: ClOrdId,
-    pub(crate) symbol: SmallVec<[u8; 16]>,
+    pub(crate) symbol: SmallVec<u8, 16>,
     /// Side (54), as the client sent it.
     pub(crate) side: char,
     pub(crate) qty: Vec<u8>,

@@ -66,7 +66,7 @@ pub(super) fn read(
             }
             Ok(Event::Text(text)) => add_text(&mut open, &text, line)?,
             Ok(Event::CData(text)) => add_text(&mut open, &text, line)?,
-            Ok(Event::GeneralRef(name)) => add_text(&mut open, resolve(&name, line)?.as_bytes(), line)?,
+            Ok(Event::GeneralRef(name)) => add_text(&mut open, &resolve(&name, line)?, line)?,
             Ok(Event::DocType(_)) => return Err(StatementError::at(line, "a statement has no DOCTYPE")),
             Ok(Event::Eof) => {
                 let unclosed = open.last().map(|element| format!("{} is not closed", element.name));
@@ -85,26 +85,22 @@ fn damaged(line: usize, cause: impl Display) -> StatementError {
     StatementError::at(line, format!("the file was cut off or changed, get it again ({cause})"))
 }
 
-fn utf8(bytes: &[u8], line: usize) -> Result<&str, StatementError> {
-    std::str::from_utf8(bytes).map_err(|error| damaged(line, error))
-}
-
 fn begin(start: &BytesStart<'_>, line: usize) -> Result<Element, StatementError> {
     let mut currency = String::new();
     if !start.attributes_raw().is_empty()
         && let Some(code) = start.try_get_attribute("Ccy").map_err(|error| damaged(line, error))?
     {
-        currency.push_str(utf8(&code.value, line)?);
+        currency.push_str(&code.value);
     }
-    let name = utf8(start.local_name().into_inner(), line)?.to_owned();
+    let name = start.local_name().into_inner().to_owned();
     Ok(Element { name, line, text: String::new(), currency, children: Vec::new() })
 }
 
-fn add_text(open: &mut [Element], text: &[u8], line: usize) -> Result<(), StatementError> {
+fn add_text(open: &mut [Element], text: &str, line: usize) -> Result<(), StatementError> {
     match open.last_mut() {
-        Some(element) if element.children.is_empty() => element.text.push_str(utf8(text, line)?),
+        Some(element) if element.children.is_empty() => element.text.push_str(text),
         // Allow byte order marks between documents, since concatenated files keep theirs.
-        None if !utf8(text, line)?.chars().all(|c| c.is_whitespace() || c == '\u{feff}') => {
+        None if !text.chars().all(|c| c.is_whitespace() || c == '\u{feff}') => {
             return Err(damaged(line, "text outside of the document"));
         }
         _ => {}
@@ -117,7 +113,7 @@ fn resolve(reference: &BytesRef<'_>, line: usize) -> Result<String, StatementErr
     if let Some(character) = reference.resolve_char_ref().map_err(|error| damaged(line, error))? {
         return Ok(character.to_string());
     }
-    let name = utf8(reference, line)?;
+    let name: &str = reference;
     let text = quick_xml::escape::resolve_xml_entity(name);
     text.map(str::to_owned).ok_or_else(|| damaged(line, format!("&{name}; is unknown")))
 }

@@ -4,7 +4,7 @@ use super::{Business, SELLERS, text};
 use crate::support::embedded::Embedded;
 use payments::money::Amount;
 use payments::time::Time;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use std::collections::BTreeMap;
 

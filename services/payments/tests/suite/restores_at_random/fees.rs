@@ -3,7 +3,7 @@
 use super::{Business, DELAYED, cents_of};
 use crate::support::books::files;
 use payments::reconciler;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::Value;
 
 /// The header of the provider's report, and its rows of charges, oldest first.

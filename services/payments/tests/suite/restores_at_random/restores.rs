@@ -2,7 +2,7 @@
 
 use super::{Business, SELLERS, Since, text};
 use crate::support::embedded::MAX_WALLET_PAUSE;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use serde_json::{Value, json};
 

@@ -13,7 +13,7 @@ use payments::money::Amount;
 use payments::time::{Time, TimeSource};
 use payments_sandbox::{Faults, Settings};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use ring::hmac;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -4,7 +4,7 @@
 use exchange::{Exchange, Replica};
 use exchange_messages::calendar::Date;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION, Log};

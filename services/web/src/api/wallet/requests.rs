@@ -186,7 +186,7 @@ impl PartlyParsed {
         kinds: &[(&'static str, Kind)],
         mut item: Fields,
     ) -> Result<Self, Problem> {
-        let mut found = SmallVec::<[_; 1]>::new();
+        let mut found = SmallVec::<_, 1>::new();
         for (name, kind) in kinds {
             found.extend(item.object(name)?.map(|fields| (*kind, fields)));
         }

@@ -195,7 +195,7 @@ impl<'a> Run<'a> {
     }
 
     /// Builds a write's operations, linked into one atomic chain.
-    fn chain(&self, write: &Write) -> Result<SmallVec<[OwnedOperation; 1]>, Fault> {
+    fn chain(&self, write: &Write) -> Result<SmallVec<OwnedOperation, 1>, Fault> {
         let requests = write.requests();
         let mut chain = SmallVec::with_capacity(requests.len());
         for (place, request) in requests.iter().enumerate() {

@@ -16,7 +16,7 @@ use exchange_messages::event::{AccountOpened, HoldResolved, MoneyTransferred};
 use exchange_messages::terms::{HoldAction, TransferMode};
 use exchange_messages::{CurrencyId, Money};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use wire::event::{EventMetadata, PublishingEngine, set_publisher, write};
 use wire::{Chain, Epoch, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, Seq, SessionId};

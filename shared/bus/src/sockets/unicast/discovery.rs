@@ -5,8 +5,6 @@ use crate::directory::{Directory, Membership, QUICK_INTERVAL};
 use crate::in_process::lock;
 use crate::kernel_reader::system_time;
 use crate::socket::{BusError, open_error};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use seal::{DatagramError, DatagramSealer, DatagramVerifier, SenderId};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,14 +44,13 @@ impl Discovery {
             .set_read_timeout(Some(TICK))
             .and_then(|()| socket.set_write_timeout(Some(TICK)))
             .map_err(open_error(address, "set a timeout"))?;
-        let mut random = SmallRng::from_os_rng();
         let sealer =
-            config.key.map(|key| DatagramSealer::new(key, SenderId::new(random.random()), MAX_DATAGRAM));
+            config.key.map(|key| DatagramSealer::new(key, SenderId::new(rand::random()), MAX_DATAGRAM));
         let discovery = Arc::new(Self {
             config,
             host: *address.ip(),
             socket: Arc::clone(&socket),
-            directory: Mutex::new(Directory::new(config.cluster, random.random(), nodes)),
+            directory: Mutex::new(Directory::new(config.cluster, rand::random(), nodes)),
             changes: AtomicU64::new(0),
             now: AtomicU64::new(0),
             sealer: Mutex::new(sealer),

@@ -5,7 +5,7 @@ use crate::support::wallet::{WalletKey, dollars, position, terms};
 use crate::support::web::Response;
 use rand::rngs::SmallRng;
 use rand::seq::index::sample;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use test_support::wait;

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 #[must_use]
 pub fn path_of(name: &str) -> PathBuf {
     let test = std::env::current_exe().expect("the path of the test is known");
-    let program = test.ancestors().nth(2).expect("the test is in target/*/deps").join(name);
+    let program =
+        test.ancestors().nth(5).expect("the test is in target/PROFILE/build/PACKAGE/HASH/out").join(name);
     assert!(program.exists(), "no {}: `cargo build --workspace --bins` first", program.display());
     program
 }

@@ -28,16 +28,10 @@ pub(crate) struct Cluster {
     pub(crate) directory: tempfile::TempDir,
 }
 
-/// The directory of the binaries: cargo puts the tests into a subdirectory of it.
+/// The directory of the binaries.
 pub(crate) fn binaries() -> &'static Path {
-    static BINARIES: LazyLock<PathBuf> = LazyLock::new(|| {
-        let test = std::env::current_exe().expect("the path of the test is known");
-        let directory = test.ancestors().nth(2).expect("the test is in target/*/deps").to_owned();
-        let console = directory.join("lockstep");
-        assert!(console.exists(), "no {}: `cargo build --workspace --bins` first", console.display());
-        directory
-    });
-    &BINARIES
+    static CONSOLE: LazyLock<PathBuf> = LazyLock::new(|| test_support::binaries::path_of("lockstep"));
+    CONSOLE.parent().expect("a program is in a directory")
 }
 
 /// The binary of the operators' console.

@@ -47,6 +47,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "withdraw",
             "participant",
             "account",
+            "confirm-account",
             "move-account",
             "void-hold",
             "ledger-rights",
@@ -105,7 +106,7 @@ pub(crate) fn describe(program: Command) -> Command {
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string).unwrap_or_default();
             let first_sentence = about.split(". ").next().unwrap_or_default();
-            let _ = writeln!(template, "  {:<15}{first_sentence}", command.get_name());
+            let _ = writeln!(template, "  {:<16}{first_sentence}", command.get_name());
         }
     }
     program.version(VERSION.as_str()).help_template(template + "\nOptions:\n{options}")

@@ -41,6 +41,8 @@ enum Command {
     /// Shows the money and shares of an account. It loads the whole state from the loggers, so programs
     /// should use the API.
     Balance(lockstep::at::balance::BalanceArgs),
+    /// Checks the owner of an account in the cluster to which it is to move, and prints the code for `move-account`.
+    ConfirmAccount(lockstep::at::confirmation::ConfirmAccountArgs),
     /// Prints completions for a shell. For bash, add `source <(lockstep completions bash)` to ~/.bashrc.
     Completions {
         /// The shell.
@@ -206,6 +208,7 @@ fn run(command: Command) -> ExitCode {
         Command::Replay(args) => application::replay(&args),
         Command::At(args) => args.run(&mut stdout()),
         Command::Balance(args) => args.run(&mut stdout()),
+        Command::ConfirmAccount(args) => args.run(&mut stdout()),
         Command::TrialBalance(args) => args.run(&mut stdout()),
         Command::Completions { shell } => help::completions(shell, Arguments::command()),
         Command::Statement(args) => args.run(&mut stdout()),

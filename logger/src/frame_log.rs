@@ -13,6 +13,7 @@ use crate::log::{AsHistory, Log};
 use crate::log_rate_limit::LogRateLimit;
 use crate::set_aside::Overruled;
 use anyhow::Context;
+use archive::LastRequest;
 use archive::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
 use bus::{StreamKind, Subscription};
 use cluster::acceptor::{FrameAction, PrepareOutcome, SessionStart};
@@ -22,7 +23,9 @@ use journal::JournalError;
 use node::SessionNames;
 use node::configuration::Durability;
 use std::net::SocketAddr;
-use wire::command::AdoptedHistory;
+use std::sync::Arc;
+use wire::CommandBody;
+use wire::command::{AdoptedHistory, Tick};
 use wire::{ClusterCommand, Epoch, Frame, FrameError, Nanos, Position, Seq};
 
 /// The write-ahead log, the subscription that feeds it, and the acceptor that enforces this logger's promise.
@@ -44,6 +47,7 @@ pub(crate) struct FrameLog<S, L> {
     /// The end of the log that the current epoch's leader inherited from earlier epochs.
     parent: Position,
     log_rate_limit: LogRateLimit,
+    last_request: Arc<LastRequest>,
 }
 
 /// The commit status of the frame from which an event originated.
@@ -71,7 +75,7 @@ enum AppendError {
 
 impl<S: Subscription, L: Log> FrameLog<S, L> {
     pub(crate) fn new(log: L, stream: S, catch_up: CatchUp, promise: Promise, names: SessionNames) -> Self {
-        Self {
+        let frames = Self {
             log,
             stream,
             catch_up,
@@ -82,7 +86,15 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             held_committed: Position::GENESIS,
             parent: Position::GENESIS,
             log_rate_limit: LogRateLimit::default(),
-        }
+            last_request: Arc::default(),
+        };
+        // The end of the log is no earlier than its last request.
+        frames.last_request.set(frames.last());
+        frames
+    }
+
+    pub(crate) fn last_request(&self) -> Arc<LastRequest> {
+        Arc::clone(&self.last_request)
     }
 
     /// Handles a candidate's request for a promise. Granting it stops the logger from accepting frames from
@@ -164,7 +176,9 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                 break;
             };
             let target = self.fetch_target(next);
-            let Self { log, stream, catch_up, acceptor, names, stamped, held_committed, .. } = self;
+            let Self {
+                log, stream, catch_up, acceptor, names, stamped, held_committed, last_request, ..
+            } = self;
             let held = || sample_positions(log, next, target);
             let requested_since = stream.missing_since();
             let progress = Progress { next, held: Held::Log(&held), target, requested_since };
@@ -191,7 +205,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                         // expect this frame.
                         acceptor.expect_again(frame.header().first_seq());
                     }
-                    append_frame(acceptor, log, frame, None, held_committed)
+                    append_frame(acceptor, log, frame, None, held_committed, last_request)
                         .map(|()| catch_up.handle_applied(now))
                 }
             };
@@ -244,13 +258,14 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
 
     fn stage_received(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let fetched = self.poll_catch_up(now)?;
-        let Self { log, stream, acceptor, held_committed, .. } = self;
+        let Self { log, stream, acceptor, held_committed, last_request, .. } = self;
         let mut failed = None;
         let received = stream.poll_batches(now, &mut |batch| {
             let mut taken = 0;
             if failed.is_none() {
                 let append = |(frame, packed)| {
-                    append_frame(acceptor, log, frame, packed, held_committed).map(|()| taken += 1)
+                    append_frame(acceptor, log, frame, packed, held_committed, last_request)
+                        .map(|()| taken += 1)
                 };
                 failed = batch.sequenced().zip(batch.packed()).try_for_each(append).err();
             }
@@ -394,6 +409,7 @@ fn append_frame<L: Log>(
     frame: Result<Frame<'_>, FrameError>,
     packed: Option<&[u8]>,
     committed: &Position,
+    last_request: &LastRequest,
 ) -> Result<(), AppendError> {
     let frame = frame.map_err(|error| AppendError::Rejected(format!("a message is not a frame: {error}")))?;
     let at = frame.position();
@@ -409,6 +425,9 @@ fn append_frame<L: Log>(
                 "frame {at} belongs to no history that this logger may follow"
             )));
         }
+    }
+    if frame.header().kind != <Tick as CommandBody>::KIND {
+        last_request.set(at);
     }
     log.stage_frame(&frame, packed).map_err(|error| match error {
         JournalError::NoSpace { .. } => {

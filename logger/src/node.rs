@@ -302,6 +302,11 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         })
     }
 
+    /// The last frame other than a tick, for consistent reads.
+    pub fn last_request(&self) -> std::sync::Arc<archive::LastRequest> {
+        self.frames.last_request()
+    }
+
     /// The write-ahead log.
     pub fn log(&self) -> &L {
         self.frames.log()

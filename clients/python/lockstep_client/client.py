@@ -18,7 +18,7 @@ class Client(Calls):
         symbol: str | None = None,
         resolution: str | None = None,
         scope: Literal["participant"] | None = None,
-        include: Literal["all"] | None = None,
+        include: Literal["all", "transfers"] | None = None,
         after: int | None = None,
         history: str | None = None,
         timeout: float | None = None,

@@ -247,7 +247,7 @@ class ChangeOf(TypedDict):
     trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it.
 
 
-Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
+Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "orderTooOld", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 
 
 class ContractInfo(TypedDict):
@@ -655,7 +655,7 @@ class NewStatus(TypedDict):
     """A new status."""
 
     status: StatusName  #: The account's new status. `closed` is final.
-    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key.
+    transaction_id: str  #: The request's id, used as its idempotency key.
 
 
 class NewWithdrawal(TypedDict):
@@ -799,8 +799,8 @@ class PostingView(TypedDict):
     value_date: NotRequired[int | None]  #: The value date for the client's accounting, in Unix milliseconds.
     account: str  #: The account.
     amount: Decimal  #: The amount: positive for a credit, negative for a debit or reservation.
-    available: NotRequired[Decimal | None]  #: The available balance after this posting. Absent in entries added by `include=all`.
-    balance: NotRequired[Decimal | None]  #: The total balance after this posting. Present only in entries added by `include=all`.
+    available: NotRequired[Decimal | None]  #: The available balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts.
+    balance: NotRequired[Decimal | None]  #: The total balance after this posting. Present only where `available` is absent.
     code: NotRequired[int | None]  #: A client-defined numeric code.
     currency: str  #: The currency code.
     hold_id: NotRequired[str | None]  #: Id of the hold that ended.
@@ -813,7 +813,7 @@ class PostingView(TypedDict):
     trade_id: NotRequired[str | None]  #: The id of the trade that caused this posting.
     transaction_id: NotRequired[str | None]  #: Id of the request, if there was one.
     type: PostingType  #: The reason for the balance change.
-    withheld: NotRequired[Decimal | None]  #: The reserved balance after this posting. Absent in entries added by `include=all`.
+    withheld: NotRequired[Decimal | None]  #: The reserved balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts.
 
 
 class Postings(TypedDict):
@@ -892,7 +892,7 @@ class StatusOf(TypedDict):
 
     account: str  #: The account. It belongs to the key's owner.
     status: StatusName  #: The account's new status. `closed` is final.
-    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key.
+    transaction_id: str  #: The request's id, used as its idempotency key.
 
 
 Stretch: TypeAlias = 'Literal["1s", "1m", "5m", "15m", "1h", "4h", "1d", "1w", "1M"]'

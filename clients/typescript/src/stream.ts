@@ -29,7 +29,7 @@ export interface ChannelOptions {
   symbol?: string;
   resolution?: string;
   scope?: 'participant';
-  include?: 'all';
+  include?: 'all' | 'transfers';
   after?: number;
   /** The `history` of the message that `after` is from. */
   history?: string;

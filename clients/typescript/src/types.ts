@@ -301,7 +301,7 @@ export interface ChangeOf {
 }
 
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
-export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
+export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "orderTooOld" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
 
 /** The terms and state of a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
 export interface ContractInfo {
@@ -840,7 +840,7 @@ export interface NewStatus {
   /** The account's new status. `closed` is final. */
   status: StatusName;
   /** The request's id, used as its idempotency key. */
-  transaction_id?: string | null;
+  transaction_id: string;
 }
 
 /** A withdrawal to the customer's bank. */
@@ -1039,9 +1039,9 @@ export interface PostingView {
   account: string;
   /** The amount: positive for a credit, negative for a debit or reservation. */
   amount: Decimal;
-  /** The available balance after this posting. Absent in entries added by `include=all`. */
+  /** The available balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts. */
   available?: Decimal | null;
-  /** The total balance after this posting. Present only in entries added by `include=all`. */
+  /** The total balance after this posting. Present only where `available` is absent. */
   balance?: Decimal | null;
   /** A client-defined numeric code. */
   code?: number | null;
@@ -1067,7 +1067,7 @@ export interface PostingView {
   transaction_id?: string | null;
   /** The reason for the balance change. */
   type: PostingType;
-  /** The reserved balance after this posting. Absent in entries added by `include=all`. */
+  /** The reserved balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts. */
   withheld?: Decimal | null;
 }
 
@@ -1170,7 +1170,7 @@ export interface StatusOf {
   /** The account's new status. `closed` is final. */
   status: StatusName;
   /** The request's id, used as its idempotency key. */
-  transaction_id?: string | null;
+  transaction_id: string;
 }
 
 /** The candle interval. */

@@ -16,11 +16,25 @@ pub(super) fn calendar(
     controls: &BTreeMap<InstrumentId, PriceControls>,
 ) -> Result<Option<TradingCalendar>, ConfigurationError> {
     let Some(raw) = &file.calendar else { return Ok(None) };
-    let raw::Calendar { zone, weekdays, holidays, half_days, .. } = raw.get_ref();
+    let raw::Calendar { zone, by_hand, weekdays, holidays, half_days, open, close, end_of_day, .. } =
+        raw.get_ref();
     let reject = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
+    let zone = match (zone, by_hand) {
+        (Some(zone), false) => zone,
+        (None, false) => return Err(reject("missing field `zone`, as in zone = \"UTC\"".to_owned())),
+        (None, true)
+            if open.or(*close).or(*end_of_day).is_none()
+                && around_the_clock(raw.get_ref(), Zone::UTC).is_ok() =>
+        {
+            return Ok(None);
+        }
+        (_, true) => {
+            return Err(reject("by_hand = true allows no other key: remove one or the other".to_owned()));
+        }
+    };
     let mut hours = match (raw.get_ref().open, raw.get_ref().close) {
         (Some(open), Some(close)) => trading_hours(raw.get_ref(), open.0, close.0),
-        (None, None) => return around_the_clock(raw.get_ref()).map(Some).map_err(reject),
+        (None, None) => return around_the_clock(raw.get_ref(), zone.0.clone()).map(Some).map_err(reject),
         (Some(_), None) => {
             return Err(reject("missing field `close`: open and close go together".to_owned()));
         }
@@ -59,7 +73,7 @@ pub(super) fn calendar(
 }
 
 /// The calendar of an exchange that never closes.
-fn around_the_clock(raw: &raw::Calendar) -> Result<TradingCalendar, String> {
+fn around_the_clock(raw: &raw::Calendar, zone: Zone) -> Result<TradingCalendar, String> {
     let keys = [
         ("weekdays", raw.weekdays.is_some()),
         ("pre_open", raw.pre_open.is_some()),
@@ -71,10 +85,7 @@ fn around_the_clock(raw: &raw::Calendar) -> Result<TradingCalendar, String> {
     if let Some((key, _)) = keys.iter().find(|(_, is_set)| *is_set) {
         return Err(format!("{key} needs open and close; without them the exchange never closes"));
     }
-    Ok(TradingCalendar::around_the_clock(
-        raw.zone.0.clone(),
-        raw.end_of_day.map_or(Time::midnight(), |time| time.0),
-    ))
+    Ok(TradingCalendar::around_the_clock(zone, raw.end_of_day.map_or(Time::midnight(), |time| time.0)))
 }
 
 /// The hours of ordinary days.
@@ -174,7 +185,7 @@ fn session_hours(
     let (zone, market) = (own.zone.or(all.zone), &file.calendar);
     Ok(Some(SessionHours {
         zone: zone
-            .or(market.as_ref().map(|calendar| &calendar.get_ref().zone))
+            .or(market.as_ref().and_then(|calendar| calendar.get_ref().zone.as_ref()))
             .map_or(Zone::UTC, |zone| zone.0.clone()),
         start: start.0,
         end: end.unwrap_or(start).0,

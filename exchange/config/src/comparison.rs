@@ -109,6 +109,25 @@ impl Venue {
         found
     }
 
+    /// Reports the instruments whose bands or corridors differ from the log. `log` must be built from events, since a
+    /// sequencer's definitions lack the corridors.
+    pub fn compare_protection<'a>(
+        &'a self,
+        log: &'a Definitions,
+    ) -> impl Iterator<Item = Contradiction> + 'a {
+        self.instruments.iter().filter_map(|terms| {
+            let (id, symbol) = (terms.instrument, terms.symbol);
+            (log.protection(id)? != self.protection_over(terms, log)).then(|| Contradiction {
+                entry: Entry::Instrument(id),
+                name: format!("[[instrument]] \"{symbol}\""),
+                what: "its bands, corridors or lead market maker differ from the log".to_owned(),
+                remedy: format!(
+                    "The log's value applies. To have the exchange follow the file: lockstep bands {symbol}"
+                ),
+            })
+        })
+    }
+
     /// Reports limits that are higher in the file than in the log, because editing the file does not raise
     /// them in a running exchange. A lower value in the file is just the initial limit and is not reported.
     fn compare_engine_limits(&self, log: &Definitions, found: &mut Comparison) {
@@ -256,7 +275,11 @@ impl Venue {
                 found
                     .contradictions
                     .push(contradiction("base differs from the log".to_owned(), remedy.to_owned()));
-            } else if let Some(what) = changed_market(&configured, &defined, terms.quantity_decimals()) {
+            } else if let Some(what) = changed_market(
+                &self.market_over(terms, log).unwrap_or(configured),
+                &defined,
+                terms.quantity_decimals(),
+            ) {
                 let remedy = format!(
                     "The log's value applies. To have the exchange follow the file: lockstep market {symbol}"
                 );
@@ -389,7 +412,7 @@ impl Venue {
         };
         let limits = entry.limits.iter().find_map(|limited| {
             let known: RiskLimits = log.limits.get(&(entry.id, limited.instrument)).copied()?;
-            (known != limited.limits)
+            (known != limited.limits.over(Some(known)))
                 .then(|| format!("its limits for {} differ from the log", symbol(limited.instrument)))
         });
         limits.or_else(|| {
@@ -474,7 +497,7 @@ fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8)
 }
 
 /// Formats a quantity as it is written in the configuration file.
-fn quantity(units: u64, decimals: u8) -> String {
+pub(crate) fn quantity(units: u64, decimals: u8) -> String {
     let mut text = Vec::new();
     decimals::decimal::write_scaled(&mut text, units, decimals);
     String::from_utf8_lossy(&text).into_owned()

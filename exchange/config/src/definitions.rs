@@ -2,6 +2,7 @@
 //! be compared with the configuration.
 
 use crate::{CurrencyEntry, Venue};
+use exchange_messages::auction::PriceControls;
 use exchange_messages::keys::KeyId;
 use exchange_messages::market::MarketTerms;
 use exchange_messages::terms::{Bands, InstrumentTerms, LeadMarketMaker, Permission, RiskLimits};
@@ -34,6 +35,8 @@ pub struct Definitions {
     /// Each instrument's extended market terms (base asset, tick table, fee tiers), if an event in the log
     /// has carried them.
     pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
+    /// Each instrument's corridors and auction settings, if an event has carried them.
+    pub(super) price_controls: BTreeMap<InstrumentId, PriceControls>,
     pub(super) limits: BTreeMap<(AccountId, InstrumentId), RiskLimits>,
     pub(super) permissions: BTreeMap<(AccountId, InstrumentId), Permission>,
     /// The engine limits, keyed by `EngineLimit` discriminant. The log records them since rules version 4.
@@ -78,9 +81,16 @@ impl Definitions {
         }
     }
 
-    /// Like `handle_event`, but also applies the market terms in the event's attachments.
+    /// Like `handle_event`, but also applies the market terms and price controls in the event's attachments.
     pub fn handle_attached(&mut self, event: &EventData<'_>, attached: Attachments<'_>) {
         self.handle_event(event);
+        let controlled = match event {
+            EventData::InstrumentDefined(defined) => Some(defined.terms.instrument),
+            EventData::BandsChanged(changed) => Some(changed.instrument),
+            _ => None,
+        };
+        self.price_controls
+            .extend(controlled.filter(|id| !id.is_contract()).zip(attached.value::<PriceControls>()));
         if let Some((id, market)) = MarketTerms::of_event(event, attached)
             && let Some(terms) = self.instruments.get_mut(&id)
         {

@@ -170,7 +170,7 @@ impl Venue {
                 FoundingCommand::Limits(SetLimits {
                     account: account.id,
                     instrument: limited.instrument,
-                    limits: limited.limits,
+                    limits: limited.limits.over(None),
                     act,
                 })
             })

@@ -97,16 +97,19 @@ fn market(
 ) -> Result<MarketTerms, String> {
     let mut market = MarketTerms::of(terms);
     let mut ticks = market.ticks().to_vec();
-    for band in &raw.ticks {
+    for band in raw.ticks.iter().flatten() {
         let from = parse_scaled(&band.from, raw.price_decimals)
             .map_err(|reason| format!("ticks: from: {reason}"))?;
         ticks.push(TickBand { from: Price(i64::try_from(from).unwrap_or(i64::MAX)), tick: Price(band.tick) });
     }
     market.set_ticks(&ticks).map_err(|error| format!("ticks: {error}"))?;
-    let tiers =
-        raw.fee_tiers.iter().map(|tier| Fees { maker: tier.maker_fee_ppm, taker: tier.taker_fee_ppm });
+    let tiers = raw
+        .fee_tiers
+        .iter()
+        .flatten()
+        .map(|tier| Fees { maker: tier.maker_fee_ppm, taker: tier.taker_fee_ppm });
     let fees: Vec<_> =
-        [Fees { maker: raw.maker_fee_ppm, ..market.fees(0) }].into_iter().chain(tiers).collect();
+        [Fees { maker: raw.maker_fee_ppm.unwrap_or(0), ..market.fees(0) }].into_iter().chain(tiers).collect();
     market.set_fees(&fees).map_err(|error| format!("fee_tiers: {error}"))?;
 
     let Some(code) = &raw.base else { return Ok(market) };
@@ -144,9 +147,8 @@ fn terms(
     if !(1..=MAX_VALUE).contains(&tick) || !(1..=MAX_VALUE).contains(&lot) {
         return Err(format!("tick and lot must be in 1..={MAX_VALUE}"));
     }
-    for (name, fee) in
-        [("maker_fee_ppm", raw.maker_fee_ppm.unsigned_abs()), ("taker_fee_ppm", raw.taker_fee_ppm)]
-    {
+    let (maker_fee, taker_fee) = (raw.maker_fee_ppm.unwrap_or(0), raw.taker_fee_ppm.unwrap_or(0));
+    for (name, fee) in [("maker_fee_ppm", maker_fee.unsigned_abs()), ("taker_fee_ppm", taker_fee)] {
         if fee > MAX_FEE_PPM {
             return Err(format!("{name} must not be above {MAX_FEE_PPM}, which is the whole value"));
         }
@@ -162,8 +164,8 @@ fn terms(
         lead: lead(raw, participants)?,
         algorithm: raw.algorithm.into(),
         purpose: if raw.test { Purpose::Testing } else { Purpose::Trading },
-        maker_fee: raw.maker_fee_ppm.max(0).unsigned_abs(),
-        taker_fee: raw.taker_fee_ppm,
+        maker_fee: maker_fee.max(0).unsigned_abs(),
+        taker_fee,
         ..InstrumentTerms::plain(InstrumentId(raw.id), symbol, raw.price_decimals, Price(raw.tick), Qty(lot))
     };
     Ok(terms.with_quantity_decimals(raw.quantity_decimals))
@@ -223,8 +225,8 @@ fn bands(raw: &raw::Instrument) -> Result<Bands, String> {
         let Some(text) = text else { return Ok(Price(0)) };
         let price = parse_scaled(text, raw.price_decimals).map_err(|reason| format!("{name}: {reason}"))?;
         match i64::try_from(price) {
-            Ok(price) if (1..=MAX_VALUE.cast_signed()).contains(&price) => Ok(Price(price)),
-            _ => Err(format!("{name} must be in 1..={MAX_VALUE} price units")),
+            Ok(price) if (0..=MAX_VALUE.cast_signed()).contains(&price) => Ok(Price(price)),
+            _ => Err(format!("{name} must be in 0..={MAX_VALUE} price units")),
         }
     };
     let bands = Bands {

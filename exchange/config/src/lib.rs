@@ -8,16 +8,20 @@
 //!   founding     the commands with which a new exchange begins
 //!   definitions  what the log defines
 //!   comparison   whether the configuration agrees with the log
+//!   changes      the terms that result if the configuration is applied to the log
+//!   listing      what an instrument needs of the calendar and the feeds
 //!   start        what the binary of a role does first
 //! ```
 
 #![forbid(unsafe_code)]
 
 mod calendar;
+mod changes;
 mod comparison;
 mod definitions;
 pub mod founding;
 mod instruments;
+mod listing;
 mod market;
 mod numbers;
 mod parties;
@@ -28,9 +32,11 @@ mod validate;
 mod venue;
 mod web;
 
+pub use changes::{NamedLimits, PriceProtection};
 pub use comparison::{Addition, Comparison, Contradiction, Entry};
 pub use definitions::Definitions;
 pub use founding::FoundingCommand;
+pub use listing::{ItchRange, check_listing};
 pub use market::{
     AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry, PermissionEntry,
     SessionEntry, SessionLimits, ShareDeposit,

@@ -2,7 +2,7 @@
 
 use crate::Venue;
 use ::calendar::SessionSchedule;
-use exchange_messages::terms::{CancelOnDisconnect, MassScope, Permission, RiskLimits};
+use exchange_messages::terms::{CancelOnDisconnect, MassScope, Permission};
 use exchange_messages::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
 };
@@ -71,7 +71,7 @@ pub struct LimitsEntry {
     /// The instrument, or [`InstrumentId::ALL`] to set the default for instruments without their own limits.
     pub instrument: InstrumentId,
     /// The limits.
-    pub limits: RiskLimits,
+    pub limits: crate::NamedLimits,
 }
 
 /// An initial trading permission of an account.

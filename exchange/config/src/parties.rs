@@ -9,9 +9,7 @@ use super::market::{
 use crate::parse_scaled;
 use crate::raw::{self, File};
 use ::calendar::SessionSchedule;
-use exchange_messages::terms::{
-    CancelOnDisconnect, Checks, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits,
-};
+use exchange_messages::terms::{CancelOnDisconnect, Checks, InstrumentTerms, MOST_DROP_COPIES, MassScope};
 use exchange_messages::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
 };
@@ -401,23 +399,22 @@ impl References<'_> {
             // Instruments can differ in their quantity decimals, so a limit for all instruments is given as
             // an integer in each one's smallest unit.
             let decimals = terms.map_or(0, InstrumentTerms::quantity_decimals);
-            let limit = |name, given: &Option<raw::Quantity>| match given {
-                Some(given) => quantity(name, given, decimals),
-                None => Ok(Qty(0)),
+            let limit = |name, given: &Option<raw::Quantity>| {
+                given.as_ref().map(|given| quantity(name, given, decimals)).transpose()
             };
-            let order_value = match &raw.order_value {
-                None => Money(0),
-                Some(text) => amount("order_value", text, self.decimals_of_value(raw, terms)?)?,
+            let order_value = match raw.order_value.as_deref() {
+                None => None,
+                Some("0") => Some(Money(0)),
+                Some(text) => Some(amount("order_value", text, self.decimals_of_value(raw, terms)?)?),
             };
             Ok(LimitsEntry {
                 instrument: terms.map_or(InstrumentId::ALL, |terms| terms.instrument),
-                limits: RiskLimits {
+                limits: crate::NamedLimits {
                     order_qty: limit("order_qty", &raw.order_qty)?,
                     order_value,
                     position: limit("position", &raw.position)?,
                     day_volume: limit("day_volume", &raw.day_volume)?,
                     open_orders: raw.open_orders,
-                    reserved: [0; 4],
                 },
             })
         };

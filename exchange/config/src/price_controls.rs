@@ -10,9 +10,6 @@ use node::quantity::Duration;
 use std::collections::BTreeMap;
 use wire::Nanos;
 
-/// The default length of the auction call phase after a volatility interruption.
-const INTERRUPTION_MS: u32 = 120_000;
-
 /// Validates the price controls. Instruments without any are omitted from the result.
 pub(super) fn price_controls(
     source: &SourceFile<'_>,
@@ -41,8 +38,12 @@ fn controls(raw: &raw::Instrument) -> Result<PriceControls, String> {
         extension_ms: milliseconds("extension", raw.extension)?,
         random_end_ms: milliseconds("random_end", raw.random_end)?,
     };
+    let has_collar = raw.collar.as_ref().is_some_and(|text| parse_scaled(text, raw.price_decimals) != Ok(0));
+    if !has_collar && !controls.interrupts() && raw.dynamic_corridor.is_none() {
+        controls.dynamic_corridor = PriceControls::FALLBACK.dynamic_corridor;
+    }
     if raw.interruption.is_none() && controls.interrupts() {
-        controls.interruption_ms = INTERRUPTION_MS;
+        controls.interruption_ms = PriceControls::FALLBACK.interruption_ms;
     }
     if raw.interruption.is_some() && !controls.interrupts() {
         return Err("interruption needs a static_corridor or a dynamic_corridor, as in \"5%\"".to_owned());
@@ -57,12 +58,12 @@ fn controls(raw: &raw::Instrument) -> Result<PriceControls, String> {
 }
 
 fn corridor(name: &str, text: Option<&str>) -> Result<Corridor, String> {
-    let Some(text) = text else { return Ok(Corridor(0)) };
+    let Some(text) = text.filter(|text| *text != "none") else { return Ok(Corridor(0)) };
     let hundredths = text.strip_suffix('%').and_then(|number| parse_scaled(number.trim(), 2).ok());
     match hundredths.and_then(|hundredths| u16::try_from(hundredths).ok()) {
         Some(hundredths) if (1..=Corridor::WIDEST.0).contains(&hundredths) => Ok(Corridor(hundredths)),
         _ => Err(format!(
-            "{name}: \"{text}\" is not a percentage from 0.01% to 100%, as in \"5%\". Leave the key out for no corridor"
+            "{name}: \"{text}\" is not a percentage from 0.01% to 100%, as in \"5%\", or \"none\""
         )),
     }
 }

@@ -159,18 +159,17 @@ pub(crate) struct Participant {
     /// it.
     #[serde(default = "yes")]
     pub(crate) verified: bool,
-    /// Self-trade prevention for orders that specify none: `allow` (default), `cancel-newest`,
-    /// `cancel-oldest`, `cancel-both` or `decrement`.
-    #[serde(default)]
-    pub(crate) self_trade: SelfTrade,
+    /// Self-trade prevention for orders that specify none: `cancel-newest`, `cancel-oldest`, `cancel-both`,
+    /// `decrement` or `allow`. Required if the file has an instrument, and otherwise `cancel-oldest` by default.
+    pub(crate) self_trade: Option<SelfTrade>,
 }
 
 /// `[customers]`: the participants that are created through the administration API.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Customers {
-    /// Their self-trade prevention, as in `[[participant]]`. It is read when the exchange is founded. Afterwards
-    /// `POST /customers/terms` changes it.
+    /// Their self-trade prevention, as in `[[participant]]`. Without this table it is `cancel-oldest`. It is read
+    /// when the exchange is founded. Afterwards `POST /customers/terms` changes it.
     pub(crate) self_trade: SelfTrade,
 }
 
@@ -219,7 +218,7 @@ pub(crate) struct ShareDeposit {
     pub(crate) qty: Quantity,
 }
 
-/// `[[account.limits]]`: 0 or a missing key is no limit.
+/// `[[account.limits]]`: 0 is no limit. A missing key is none at first, and `lockstep limits` leaves it as it is.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -237,8 +236,7 @@ pub(crate) struct Limits {
     /// The largest quantity that the account may trade in a day, counting open orders.
     pub(crate) day_volume: Option<Quantity>,
     /// The most open orders.
-    #[serde(default)]
-    pub(crate) open_orders: u32,
+    pub(crate) open_orders: Option<u32>,
 }
 
 /// `[[session]]`: a client of FIX or the binary protocol.
@@ -326,12 +324,16 @@ macro_rules! has_schedule {
 }
 has_schedule!(Fix, Session);
 
-/// `[calendar]`: see [The trading day](../../guides/trading-day.md).
+/// `[calendar]`: required for trading. See [The trading day](../../guides/trading-day.md).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Calendar {
-    /// The IANA time zone of all its times.
-    pub(crate) zone: ZoneName,
+    /// The IANA time zone of all its times. Required unless `by_hand` is true.
+    pub(crate) zone: Option<ZoneName>,
+    /// With true, the table has no other key. Day orders and daily limits then last until an operator runs
+    /// `lockstep end-day`.
+    #[serde(default)]
+    pub(crate) by_hand: bool,
     /// The days with trading. By default Monday to Friday.
     pub(crate) weekdays: Option<Vec<Day>>,
     /// From this time, orders are accepted but not matched.
@@ -461,7 +463,8 @@ impl From<Version> for fix_dictionary::Version {
     }
 }
 
-/// `[[instrument]]`: the [rulebook](../rulebook.md) explains the values. Times are at most 1h.
+/// `[[instrument]]`: the [rulebook](../rulebook.md) explains the values. Times are at most 1h. `lockstep bands` and
+/// `lockstep market` apply only the keys that are present: `"0"` removes a band or a collar, and `"none"` a corridor.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Instrument {
@@ -499,7 +502,7 @@ pub(crate) struct Instrument {
     pub(crate) test: bool,
     /// The lowest price of an order.
     pub(crate) band_low: Option<String>,
-    /// The highest price of an order.
+    /// The highest price of an order. Required if a publisher sends ITCH, whose prices end at 429,496.7295.
     pub(crate) band_high: Option<String>,
     /// How far from the reference price an order may be priced.
     pub(crate) collar: Option<String>,
@@ -508,7 +511,8 @@ pub(crate) struct Instrument {
     /// How far from the last auction price a trade may be, as in `"10%"`. Beyond that, a volatility auction
     /// starts instead.
     pub(crate) static_corridor: Option<String>,
-    /// How far from the reference price a trade may be. Beyond that, a volatility auction starts instead.
+    /// How far from the reference price a trade may be. Beyond that, a volatility auction starts instead. An
+    /// instrument with neither a collar nor a corridor gets `"10%"`, unless this is `"none"`.
     pub(crate) dynamic_corridor: Option<String>,
     /// How long a volatility auction collects orders. By default 2min.
     pub(crate) interruption: Option<Duration>,
@@ -522,19 +526,15 @@ pub(crate) struct Instrument {
     /// An auction's call phase ends at a random moment within this time.
     pub(crate) random_end: Option<Duration>,
     /// The maker's fee, in millionths of a fill's value. Below zero it is a rebate.
-    #[serde(default)]
-    pub(crate) maker_fee_ppm: i32,
+    pub(crate) maker_fee_ppm: Option<i32>,
     /// The taker's fee, in millionths of a fill's value: 0 to 1000000.
-    #[serde(default)]
-    pub(crate) taker_fee_ppm: u32,
+    pub(crate) taker_fee_ppm: Option<u32>,
     /// The currency that a buyer receives in place of shares. It needs `checks = "funds"`.
     pub(crate) base: Option<String>,
     /// Tick sizes that replace `tick` from a given price upwards, as in `[{ from = "1000.00", tick = 500 }]`.
-    #[serde(default)]
-    pub(crate) ticks: Vec<TickBand>,
+    pub(crate) ticks: Option<Vec<TickBand>>,
     /// Tiers 1 to 15 for `lockstep fee-tier`, as in `[{ maker_fee_ppm = -10, taker_fee_ppm = 30 }]`.
-    #[serde(default)]
-    pub(crate) fee_tiers: Vec<FeeTier>,
+    pub(crate) fee_tiers: Option<Vec<FeeTier>>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -571,9 +571,9 @@ macro_rules! words {
 }
 
 words!(SelfTrade {
-    #[default]
     Allow,
     CancelNewest,
+    #[default]
     CancelOldest,
     CancelBoth,
     Decrement,

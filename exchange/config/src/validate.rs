@@ -1,11 +1,12 @@
 //! Validates the exchange's tables, each after the tables that it refers to.
 
 use crate::calendar::calendar;
+use crate::changes::NamedKeys;
 use crate::instruments::{instruments, markets};
 use crate::price_controls::price_controls;
 use crate::web::web;
-use crate::{EngineLimits, Ids, Venue, parties, raw};
-use exchange_messages::ParticipantId;
+use crate::{EngineLimits, ExchangeConfiguration as _, Ids, ItchRange, Venue, check_listing, parties, raw};
+use exchange_messages::{InstrumentId, ParticipantId};
 use node::configuration::SourceFile;
 use node::{Configuration, ConfigurationError};
 
@@ -28,7 +29,30 @@ pub(crate) fn complete(
         configuration.fix.max_connections += venue.sessions.len();
     }
     configuration.set_application(venue);
-    Ok(())
+    check_trading(source, &file, configuration)
+}
+
+/// Requires the choices that no default can make for a market.
+fn check_trading(
+    source: &SourceFile<'_>,
+    file: &raw::File,
+    configuration: &Configuration,
+) -> Result<(), ConfigurationError> {
+    for (entry, terms) in file.instrument.iter().zip(&configuration.venue().instruments) {
+        let reject = |reason| source.error_at(entry, format!("instrument \"{}\": {reason}", terms.symbol));
+        check_listing(configuration, terms, ("band_high", terms.bands.high)).map_err(reject)?;
+        if let Some(range) = ItchRange::of(configuration, terms) {
+            range.check_ticks(configuration.venue().market_terms(terms).ticks()).map_err(reject)?;
+        }
+    }
+    let lacks_mode = file.participant.iter().find(|entry| entry.get_ref().self_trade.is_none());
+    let Some(entry) = lacks_mode.filter(|_| !file.instrument.is_empty()) else { return Ok(()) };
+    let reason = format!(
+        "participant \"{}\": add self_trade = \"cancel-oldest\" or another mode, so that it cannot set prices by trading with \
+         itself. A broker that crosses its clients' orders needs \"allow\"",
+        entry.get_ref().name
+    );
+    Err(source.error_at(entry, reason))
 }
 
 fn venue(source: &SourceFile<'_>, file: &raw::File) -> Result<Venue, ConfigurationError> {
@@ -41,7 +65,12 @@ fn venue(source: &SourceFile<'_>, file: &raw::File) -> Result<Venue, Configurati
     let created_sessions = parties::created_sessions(file);
     let price_controls = price_controls(source, file)?;
     let participant_entries = file.participant.iter().map(|entry| entry.get_ref());
-    let self_trade = participant_entries.map(|raw| (ParticipantId(raw.id), raw.self_trade.into()));
+    let self_trade =
+        participant_entries.map(|raw| (ParticipantId(raw.id), raw.self_trade.unwrap_or_default().into()));
+    let named_keys = file
+        .instrument
+        .iter()
+        .map(|entry| (InstrumentId(entry.get_ref().id), NamedKeys::of(entry.get_ref())));
     Ok(Venue {
         engine: EngineLimits {
             instruments: file.engine.instruments,
@@ -67,7 +96,14 @@ fn venue(source: &SourceFile<'_>, file: &raw::File) -> Result<Venue, Configurati
         markets,
         created_sessions,
         self_trade: self_trade.collect(),
-        customer_self_trade: file.customers.as_ref().map(|customers| customers.self_trade.into()),
+        customer_self_trade: file
+            .customers
+            .as_ref()
+            .map(|customers| customers.self_trade)
+            .unwrap_or_default()
+            .into(),
+        ends_days_by_hand: file.calendar.as_ref().is_some_and(|calendar| calendar.get_ref().by_hand),
+        named_keys: named_keys.collect(),
     })
 }
 

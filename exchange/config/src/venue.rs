@@ -20,6 +20,8 @@ pub struct Venue {
     pub web: WebSettings,
     /// The trading calendar. Without one, operators open and close the exchange.
     pub calendar: Option<TradingCalendar>,
+    /// Whether the file says that operators end the trading days.
+    pub(crate) ends_days_by_hand: bool,
     /// The currencies that a new exchange begins with.
     pub currencies: Vec<CurrencyEntry>,
     /// The participants that a new exchange begins with.
@@ -27,7 +29,7 @@ pub struct Venue {
     /// Each participant's default self-trade prevention mode, for orders that specify none.
     pub self_trade: BTreeMap<ParticipantId, SelfTrade>,
     /// `customers.self_trade`: the default self-trade prevention of customers when the exchange is founded.
-    pub customer_self_trade: Option<SelfTrade>,
+    pub customer_self_trade: SelfTrade,
     /// The accounts that a new exchange begins with.
     pub accounts: Vec<AccountEntry>,
     /// The sessions that may log on.
@@ -41,6 +43,7 @@ pub struct Venue {
     pub price_controls: BTreeMap<InstrumentId, PriceControls>,
     /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
     pub markets: BTreeMap<InstrumentId, MarketTerms>,
+    pub(crate) named_keys: BTreeMap<InstrumentId, crate::changes::NamedKeys>,
 }
 
 impl ApplicationSettings for Venue {}

@@ -15,7 +15,7 @@ use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
 use exchange_messages::attachment::KeepPhases;
 use exchange_messages::command::{EndDay, NameSession, SetCustomerTerms, SetMaxOrderAge, SetPhase};
 use exchange_messages::customers::CustomerTerms;
-use exchange_messages::terms::Phase;
+use exchange_messages::terms::{Phase, SelfTrade};
 use exchange_messages::{InstrumentId, ParticipantId};
 use node::Configuration;
 use std::collections::VecDeque;
@@ -68,7 +68,8 @@ impl Agenda for ExchangeAgenda {
         let limits = self.configuration.venue().founding_limits();
         let entries =
             self.configuration.venue().founding().into_iter().map(|founding| self.definition(time, founding));
-        let customers = self.configuration.venue().customer_self_trade.map(|self_trade| {
+        let self_trade = Some(self.configuration.venue().customer_self_trade);
+        let customers = self_trade.filter(|mode| *mode != SelfTrade::Allow).map(|self_trade| {
             let terms = CustomerTerms { self_trade, ..CustomerTerms::UNSET };
             OwnCommand::of(&SetCustomerTerms {
                 participant: ParticipantId(0),

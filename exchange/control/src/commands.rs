@@ -10,7 +10,7 @@ use exchange_messages::command::{
 };
 use exchange_messages::keys::{Scopes, TokenHash};
 use exchange_messages::market::{MAX_FEE_TIERS, MinimumValue};
-use exchange_messages::operators::UnlessDebt;
+use exchange_messages::operators::{AllKeys, UnlessDebt};
 use exchange_messages::strings::AddString;
 use exchange_messages::terms::{
     AccountStatus, Checks, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, Overdraft, Phase, Trading,
@@ -218,10 +218,11 @@ pub fn create_key(
     AdminCommand::of(&CreateKey { participant, scopes, reserved: [0; 3], expires, token, act })
 }
 
-/// Revokes an API key.
+/// Revokes an API key and the keys that it has made, or with `is_for_all` every key of its participant.
 #[must_use]
-pub fn revoke_key(key: SessionId, act: OperatorAction) -> AdminCommand {
-    AdminCommand::of(&RevokeKey { key, reserved: [0; 4], act })
+pub fn revoke_key(key: SessionId, is_for_all: bool, act: OperatorAction) -> AdminCommand {
+    let command = AdminCommand::of(&RevokeKey { key, reserved: [0; 4], act });
+    if is_for_all { command.with_value(&exchange_schema::ExchangeSchema, &AllKeys(1)) } else { command }
 }
 
 /// Lets a session with this token act for all API keys.

@@ -6,6 +6,7 @@
 //! general path.
 
 use crate::administration::proposals::Proposals;
+use crate::auctions::general_halt::GeneralHalt;
 use crate::auctions::phases::reject_command;
 use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::contracts::ContractTimers;
@@ -73,6 +74,7 @@ pub struct Exchange {
     /// See [`crate::orders::age`].
     pub(crate) max_order_age: Nanos,
     pub(crate) instruments: Instruments,
+    pub(crate) general_halt: GeneralHalt,
     pub(crate) sessions: Sessions,
     pub(crate) disconnects: Disconnects,
     pub(crate) ledger: Ledger,
@@ -159,6 +161,8 @@ pub(crate) struct CommandContext<'e> {
     pub(crate) attachments: Attachments<'e>,
     /// Whether the request was older than the limit when it was sequenced.
     pub(crate) is_too_old: bool,
+    /// Set by the check that rejects the request because the last trade has reached its stop price.
+    pub(crate) has_reached_stop: std::cell::Cell<bool>,
 }
 
 impl<'e> CommandContext<'e> {
@@ -174,6 +178,7 @@ impl<'e> CommandContext<'e> {
             chain: input.at.chain,
             attachments: Attachments::NONE,
             is_too_old: false,
+            has_reached_stop: false.into(),
         }
     }
 
@@ -216,6 +221,7 @@ impl Exchange {
             day_began: Nanos(0),
             max_order_age: crate::orders::age::UNLIMITED,
             instruments: Instruments::new(limits.instruments),
+            general_halt: GeneralHalt::default(),
             sessions: Sessions::new(limits.sessions),
             disconnects: Disconnects::new(limits.sessions),
             ledger: Ledger::new(&limits.of_ledger()),
@@ -662,6 +668,9 @@ impl Exchange {
                     self.separate_market_orders();
                     self.begin_price_states();
                     self.ledger.find_limited_participants();
+                }
+                if self.rules.restrictions_cancel_orders() && !before.restrictions_cancel_orders() {
+                    self.cancel_orders_of_restricted_accounts(context);
                 }
                 self.ledger.begin_history(context.chain);
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });

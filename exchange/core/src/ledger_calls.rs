@@ -12,11 +12,11 @@ use exchange_messages::batch::Step;
 use exchange_messages::command::{
     LedgerBatch, MoveAccount, MoveMoney, SetAccountStatus, SetLedgerRights, TransferLegs, VoidHold,
 };
-use exchange_messages::event::{MoneyTransferred, RejectReason};
+use exchange_messages::event::{CancelReason, MoneyTransferred, RejectReason};
 use exchange_messages::extension::LedgerIdCheck;
 use exchange_messages::keys::{ApiKey, Scopes};
 use exchange_messages::strings::{AddString, AttachedStrings};
-use exchange_messages::{AccountId, Command, CommandKind, InstrumentId, ParticipantId};
+use exchange_messages::{AccountId, Command, CommandKind, ExchangeRules, InstrumentId, ParticipantId};
 use ledger::{Context, Ledger, MovedSession, Parties};
 use wire::{Attachments, EventBody, Nanos, ReportSeq, Rules, SessionId};
 
@@ -72,6 +72,9 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.call_ledger(context, |ledger, context| ledger.execute_batch(batch, is_quarantined, context));
+        for account in self.ledger.take_restricted_accounts() {
+            self.cancel_orders_of_account(account, CancelReason::MassCancel, context);
+        }
     }
 
     #[cold]
@@ -91,6 +94,11 @@ impl Exchange {
         command: &SetAccountStatus,
         context: &mut CommandContext<'_>,
     ) {
+        // The orders go first, because the audit trail reads the command's last event.
+        if command.status.is_restricted() {
+            let account = self.ledger.named_account(command.account, context.attachments);
+            self.cancel_orders_of_account(account, CancelReason::Operator, context);
+        }
         if let Err(reason) =
             self.call_ledger(context, |ledger, context| ledger.set_account_status(command, context))
         {
@@ -211,12 +219,14 @@ impl Parties for Clients<'_> {
 
     fn add_key(
         &mut self,
-        participant: ParticipantId,
+        maker: SessionId,
         state: ApiKey,
         most: u32,
         now: Nanos,
     ) -> Result<SessionId, RejectReason> {
-        self.sessions.keys.add_own(Key { participant, state }, most, self.rules, now, self.session_orders)
+        let participant = self.sessions.participant(maker);
+        let key = Key { participant, state, maker: self.rules.revokes_descendant_keys().then_some(maker) };
+        self.sessions.keys.add_own(key, most, self.rules, now, self.session_orders)
     }
 
     fn revoke_key(&mut self, participant: ParticipantId, key: SessionId) -> Result<(), RejectReason> {

@@ -223,6 +223,12 @@ impl Exchange {
         self.ledger.find_account(name)
     }
 
+    /// An account's owner; `None` if it does not exist.
+    #[must_use]
+    pub fn owner_of(&self, account: AccountId) -> Option<ParticipantId> {
+        self.ledger.owner(account)
+    }
+
     /// An account's status and overdraft setting; `None` if it does not exist.
     #[must_use]
     pub fn account_status(&self, account: AccountId) -> Option<(AccountStatus, Overdraft)> {

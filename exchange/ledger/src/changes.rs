@@ -46,6 +46,8 @@ pub(super) struct Scratch {
     /// `TransferLegs` command after its conversion to a ledger operation.
     pub(super) attached: AttachmentBuffer,
     pub(super) legs: AttachmentBuffer,
+    /// The accounts whose status their owners have set in the current batch.
+    pub(super) changed_statuses: Vec<AccountId>,
 }
 
 impl Scratch {

@@ -9,6 +9,7 @@ use exchange_messages::batch::{ForwardStep, Label, LedgerRights, MovementId, Nam
 use exchange_messages::command::{MoveMoney, SetAccountStatus, SetLedgerRights, VoidHold};
 use exchange_messages::event::{AccountStatusChanged, MoneyMoved, RejectReason, VerificationChanged};
 use exchange_messages::market::HouseFees;
+use exchange_messages::operators::Unchanged;
 use exchange_messages::strings::{AddString, AttachedStrings};
 use exchange_messages::terms::{AccountStatus, HoldAction, Overdraft, Transfer};
 use exchange_messages::{AccountId, ClOrdId, ExchangeRules, Money, ParticipantId};
@@ -25,6 +26,11 @@ impl Ledger {
     pub fn named_account(&self, number: AccountId, attachments: Attachments<'_>) -> AccountId {
         let named = attachments.value::<NamedAccount>();
         named.map_or(number, |named| self.find_account(&named.name).unwrap_or(NO_ACCOUNT))
+    }
+
+    /// The bits of the command's [`Unchanged`] attachment.
+    fn unchanged(&self, attachments: Attachments<'_>) -> u8 {
+        attachments.value().filter(|_| self.rules.keeps_unnamed_settings()).map_or(0, |Unchanged(bits)| bits)
     }
 
     /// Fails if a deposit or withdrawal has used `id`. `fields` is the hash that tells a retry from another
@@ -98,7 +104,10 @@ impl Ledger {
         command: &SetLedgerRights,
         context: &mut Context<'_, impl Parties>,
     ) -> Result<(), RejectReason> {
-        let SetLedgerRights { participant, rights, act, .. } = *command;
+        let SetLedgerRights { participant, mut rights, act, .. } = *command;
+        let kept = self.unchanged(context.attachments);
+        let before = self.settings.rights.get(&participant).map_or(0, |before| before.bits);
+        rights.bits = rights.bits & !kept | before & kept;
         let known = LedgerRights::CREDIT
             | LedgerRights::COORDINATE
             | LedgerRights::CUSTODY
@@ -169,6 +178,7 @@ impl Ledger {
         if status == AccountStatus::Closed && self.is_in_use(account, &context.parties) {
             return Err(RejectReason::AccountInUse);
         }
+        let overdraft = if self.unchanged(context.attachments) == 0 { overdraft } else { terms.overdraft };
         self.change_account_terms(account, AccountTerms { status, overdraft, ..terms });
         self.moved.remove(&account);
         self.settings.restricted_by_owner.remove(&account);

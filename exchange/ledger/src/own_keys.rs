@@ -27,7 +27,7 @@ impl Ledger {
         }
         let (participant, state) = (request.participant, ApiKey { token, expires, scopes, is_revoked: 0 });
         let most = self.customer_terms(participant).map_or(MAX_OWN_KEYS, |terms| terms.keys);
-        let key = context.parties.add_key(participant, state, most, context.timestamp)?;
+        let key = context.parties.add_key(request.sender.session, state, most, context.timestamp)?;
         self.respond_to_change(AccountId(0), request, context);
         context.parties.announce_key(context.events, key);
         Ok(())

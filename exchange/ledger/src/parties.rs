@@ -80,10 +80,10 @@ pub trait Parties {
     /// The state of an API key; `None` for an ordinary session.
     fn key(&self, key: SessionId) -> Option<ApiKey>;
 
-    /// Creates an API key for a participant that may have `most` keys, and returns its id.
+    /// Creates an API key with the key `maker`, whose participant may have `most` keys, and returns its id.
     fn add_key(
         &mut self,
-        participant: ParticipantId,
+        maker: SessionId,
         state: ApiKey,
         most: u32,
         now: Nanos,

@@ -93,13 +93,23 @@ impl Ledger {
         if status == AccountStatus::Closed && self.is_in_use(account, &context.parties) {
             return Err(RejectReason::AccountInUse.into());
         }
-        self.change_status(
-            account,
-            status,
-            matches!(status, AccountStatus::Frozen | AccountStatus::ReceiveOnly),
-        );
+        self.change_status(account, status, status.is_restricted());
+        self.scratch.changed_statuses.push(account);
         self.respond_to_change(account, request, context);
         Ok(())
+    }
+
+    /// The accounts whose status their owners have set in the last batch, and that may not pay now. Each is listed
+    /// once, in id order.
+    #[inline]
+    pub fn take_restricted_accounts(&mut self) -> Vec<AccountId> {
+        let mut accounts = std::mem::take(&mut self.scratch.changed_statuses);
+        if !accounts.is_empty() {
+            accounts.retain(|it| self.accounts.terms(*it).is_some_and(|terms| terms.status.is_restricted()));
+            accounts.sort_unstable();
+            accounts.dedup();
+        }
+        accounts
     }
 
     /// Sets a balance's lower and upper bound. They restrict only later operations, so the balance may

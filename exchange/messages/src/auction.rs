@@ -56,6 +56,19 @@ impl PriceControls {
     /// The upper limit for each duration setting: one hour.
     pub const MAX_MS: u32 = 3_600_000;
 
+    /// What an instrument is given if its listing names no protection. A collar would not do, since it cancels a
+    /// stop in a gap.
+    pub const FALLBACK: Self = Self {
+        static_corridor: Corridor(0),
+        dynamic_corridor: Corridor(1_000),
+        auction_corridor: Corridor(0),
+        extensions: 0,
+        reserved: 0,
+        interruption_ms: 120_000,
+        extension_ms: 0,
+        random_end_ms: 0,
+    };
+
     /// Whether a price corridor is set that can interrupt continuous trading.
     #[must_use]
     pub const fn interrupts(&self) -> bool {

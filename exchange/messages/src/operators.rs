@@ -15,7 +15,15 @@ attachments! {
     /// Makes an operator's phase change leave halted instruments halted, as a scheduled change does. The
     /// value is always 1.
     KeepHalts(u8);
+    /// Extends an operator's revocation of an API key to all keys of its participant. The value is always 1.
+    AllKeys(u8);
+    /// Marks what an operator has not named, which keeps its value: bits of a participant's ledger rights, or with 1
+    /// an account's overdraft.
+    Unchanged(u8);
 }
+
+/// The rules version that [`AllKeys`] and [`Unchanged`] need. Earlier ones ignore them.
+pub const SCOPED_SINCE: wire::Rules = wire::Rules(11);
 
 /// Identifies one of an account's cash or share balances.
 #[derive(

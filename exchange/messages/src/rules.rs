@@ -238,4 +238,24 @@ behaviours! {
     checks_calls_on_fast_path since 10;
     /// Operators list contracts, which anyone may sell first and which end in a payment.
     has_contracts since 10;
+
+    /// An account's open orders are cancelled when it is frozen or may only receive.
+    restrictions_cancel_orders since 11;
+    /// The engine records which API key has made another, and an operator's revocation covers the keys that a key
+    /// has made.
+    revokes_descendant_keys since 11;
+    /// A halt of all instruments also halts those that are listed during it, and its end lifts no other halt.
+    has_general_halts since 11;
+    /// A market order in a contract without a collar trades only within a share of the cap.
+    bounds_market_orders_in_contracts since 11;
+    /// An operator's change of an account's status or of ledger rights can leave the rest as it is.
+    keeps_unnamed_settings since 11;
+    /// A ledger operation is rejected if its value date would not count.
+    rejects_idle_value_dates since 11;
+    /// A stop-loss triggers in one event, and its order keeps its id, also in an auction.
+    triggers_stop_losses_in_place since 11;
+    /// The rejection of a stop says whether the last trade has reached it.
+    marks_reached_stops since 11;
+    /// A replace may repeat a condition that has triggered, and a trailing stop can be replaced without a last price.
+    replaces_any_stop since 11;
 }

@@ -259,6 +259,14 @@ choice!(
     }
 );
 
+impl AccountStatus {
+    /// Whether the account is in use, but may not pay.
+    #[must_use]
+    pub const fn is_restricted(self) -> bool {
+        matches!(self, Self::ReceiveOnly | Self::Frozen)
+    }
+}
+
 impl Side {
     /// The other side.
     #[must_use]

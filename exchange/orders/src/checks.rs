@@ -7,7 +7,7 @@ use exchange_messages::event::{
 };
 use exchange_messages::extension::OrderState;
 use exchange_messages::stops::StopLoss;
-use exchange_messages::terms::{MAX_PRICE, MAX_QTY};
+use exchange_messages::terms::{MAX_PRICE, MAX_QTY, OrderType, Terms};
 use exchange_messages::{Notional, OrderId, Price, Qty};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -101,9 +101,11 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     let differs = |part| Fault::Differs { order: before.order, part };
     let (was, is) = (before.terms, body.order.terms);
     check_range(&body.order)?;
-    let kept = |terms: &exchange_messages::terms::Terms| {
-        (terms.instrument, terms.side, terms.order_type, terms.min_qty)
-    };
+    let kept = |terms: &Terms| (terms.instrument, terms.side, terms.order_type, terms.min_qty);
+    // Only a trigger keeps the ClOrdID. A stop-loss at the market then turns its order into a stop order.
+    let becomes_stop = { body.order.cl_ord_id } == { before.cl_ord_id }
+        && (was.order_type, is.order_type) == (OrderType::Limit, OrderType::Stop);
+    let was = if becomes_stop { Terms { order_type: OrderType::Stop, ..was } } else { was };
     if kept(&was) != kept(&is) {
         return Err(differs(Part::Terms));
     }
@@ -164,7 +166,7 @@ pub(crate) fn restated(before: &OrderView, body: &Restated) -> Result<OrderView,
     check_equal(&expected, &body.order)
 }
 
-/// The trigger of a stop-loss gives a limit order a new price, as a replace that keeps the ClOrdID would. Returns that
+/// The trigger of a stop-loss gives a limit order new terms, as a replace that keeps the ClOrdID would. Returns that
 /// replace, or `None` for the trigger of a stop order.
 pub(crate) fn as_replace(event: &Event<'_>, &Triggered { order }: &Triggered) -> Option<Replaced> {
     event.attachments().value::<StopLoss>()?;

@@ -11,13 +11,14 @@ pub use format::{format_attachments, format_command, format_event, format_frame,
 use cluster::schema::CommandSummary;
 use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement, Schema};
 use exchange_messages::batch::Operations;
+use exchange_messages::operators::{AllKeys, SCOPED_SINCE, Unchanged};
 use exchange_messages::quotes::QuoteEntry;
 use exchange_messages::{Command, ExchangeFrame};
 use std::fmt;
 use wire::{Attachments, Event, Frame, FrameError, Rules};
 
 /// The newest rules version that this build supports.
-pub const KNOWN_RULES: Rules = Rules(10);
+pub const KNOWN_RULES: Rules = Rules(11);
 
 /// The schema of the exchange.
 #[derive(Clone, Copy, Debug)]
@@ -101,6 +102,11 @@ impl ExchangeAdminCommand for AdminCommand {
 /// The command cannot be decoded; see [`ExchangeAdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
     let command = encoded.command()?;
+    if encoded.attachments().value::<AllKeys>().is_some()
+        || encoded.attachments().value::<Unchanged>().is_some()
+    {
+        return Ok(SCOPED_SINCE);
+    }
     let needs_floor = match command {
         Command::DefineCurrency(_) | Command::DefineInstrument(_) => true,
         // An opening and an activation take effect without the engines' reading their attachments. Supervisors send

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Seq};
 
 pub mod balance;
+pub mod confirmation;
 pub mod contracts;
 pub mod document;
 pub mod trial_balance;

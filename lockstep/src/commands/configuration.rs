@@ -4,7 +4,6 @@
 use anyhow::{Context, bail, ensure};
 use exchange_config::{Comparison, Contradiction, Definitions, ExchangeConfiguration as _};
 use exchange_messages::EventData;
-use exchange_messages::terms::InstrumentTerms;
 use launcher::stdout;
 use node::{Clock, Configuration};
 use std::io::Write;
@@ -18,31 +17,9 @@ use wire::{Attachments, Outbound};
 pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
     let (file, mut out) = (configuration.path.display(), stdout());
     super::exposure::print(configuration, &mut out)?;
-    if configuration.venue().calendar.is_none() && !configuration.venue().instruments.is_empty() {
-        writeln!(
-            out,
-            "warning: without [calendar] the trading day ends only by `lockstep end-day`, so day orders and limits on the day's volume \
-             last until then. For an exchange that never closes, add: [calendar] zone = \"UTC\""
-        )?;
-    }
-    let controls = &configuration.venue().price_controls;
-    let lacks_corridor =
-        |terms: &&InstrumentTerms| !controls.get(&{ terms.instrument }).is_some_and(|it| it.interrupts());
-    let mut unguarded = configuration.venue().instruments.iter().filter(lacks_corridor);
-    if let Some(first) = unguarded.next() {
-        let others = match unguarded.count() {
-            0 => "has".to_owned(),
-            count => format!("and {count} more instruments have"),
-        };
-        writeln!(
-            out,
-            "warning: {} {others} no corridor, so one small trade between two accomplices at any price can trigger the stops of \
-             others. Add: dynamic_corridor = \"5%\"",
-            first.symbol
-        )?;
-    }
     let (log, upto) = definitions(configuration)?;
-    let Comparison { contradictions, differences, additions, .. } = configuration.venue().compare(&log);
+    let Comparison { contradictions, mut differences, additions, .. } = configuration.venue().compare(&log);
+    differences.extend(configuration.venue().compare_protection(&log));
     if contradictions.is_empty() && differences.is_empty() && additions.is_empty() {
         writeln!(out, "{file} says the same as the log (up to event {upto})")?;
         return Ok(());
@@ -112,7 +89,7 @@ pub(crate) fn calendar(args: &CalendarArgs) -> anyhow::Result<()> {
     let configuration = Configuration::load(&args.config)?;
     let Some(calendar) = &configuration.venue().calendar else {
         bail!(
-            "{} has no section [calendar]: operators open and close the exchange (`lockstep phase`, `lockstep end-day`)",
+            "{} has no times in [calendar]: operators open and close the exchange (`lockstep phase`, `lockstep end-day`)",
             args.config.display()
         );
     };

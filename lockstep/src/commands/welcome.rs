@@ -54,7 +54,9 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
         let symbol = serde_json::Value::from({ instrument.symbol }.to_string());
         text += &post(
             "order",
-            &format!(r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1"}}"#),
+            &format!(
+                r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1","clientOrderId":"first"}}"#
+            ),
         );
     }
     let session = configuration.venue().sessions.iter().find(|session| session.comp_id == comp_id);

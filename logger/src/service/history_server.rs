@@ -38,6 +38,7 @@ pub(super) fn open(
     node: &NodeEntry,
     event_epoch: JournalEpoch,
     state: StateSource,
+    last_request: Arc<OnceLock<Arc<archive::LastRequest>>>,
     events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     damage: archive::DamageReports,
 ) -> anyhow::Result<(HistoryServer, ArchiveLimits)> {
@@ -64,6 +65,7 @@ pub(super) fn open(
         events: configuration.keeps_events(node).then(|| data.join("events")),
         events_epoch: event_epoch,
         state,
+        last_request,
         events_landmarks,
         store,
         keep,

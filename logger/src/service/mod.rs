@@ -47,17 +47,20 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     // from each other.
     let (event_epoch, damage) = (JournalEpoch::default(), DamageReports::default());
     let (landmarks, published_state) = (Arc::new(OnceLock::new()), StatePublisher::default());
+    let last_request = Arc::new(OnceLock::new());
     let (service, limits) = history_server::open(
         configuration,
         entry,
         event_epoch.clone(),
         published_state.reader(*clock),
+        Arc::clone(&last_request),
         Arc::clone(&landmarks),
         damage.clone(),
     )?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
     let copies = RepairSources::of(started);
     let (mut node, Syncers { frames, events }) = open::open(started, &copies, replayer)?;
+    last_request.get_or_init(|| node.last_request());
     if let Some(journal) = node.event_journal() {
         landmarks.get_or_init(|| journal.landmarks());
     }

@@ -65,6 +65,7 @@ impl Other {
         let events = Some(log.with_file_name("events"));
         let settings = HistoryServerSettings {
             state: Box::new(|| None),
+            last_request: Default::default(),
             damage: Default::default(),
             cluster: cluster(),
             key: None,

@@ -109,11 +109,12 @@ impl Feed {
     ) -> Result<Change, Inconsistent> {
         let header = event.header();
         let data = event.data();
-        // This also covers a triggered stop-loss, which changes the order's price.
-        let old_terms = event
-            .body()
-            .and_then(|body: &Replaced| self.books().order(body.order.order))
-            .map(|(_, order)| order.view.terms);
+        let old_terms = match data {
+            Ok(EventData::Replaced(Replaced { order, .. }) | EventData::Triggered(Triggered { order })) => {
+                self.books().order(order.order).map(|(_, order)| order.view.terms)
+            }
+            _ => None,
+        };
         let change = self.market.apply(event, closed)?;
         self.calls.apply(event, self.market.books());
         if header.copied().is_some() {
@@ -205,9 +206,10 @@ impl Feed {
             return;
         }
         match data {
-            // A limit order triggers through its stop-loss, which moves it to another price.
+            // A limit order triggers through its stop-loss, which moves it to another price or out of the book.
             EventData::Replaced(Replaced { order, .. }) | EventData::Triggered(Triggered { order })
-                if matches!(data, EventData::Replaced(_)) || order.terms.order_type == OrderType::Limit =>
+                if matches!(data, EventData::Replaced(_))
+                    || old_terms.is_some_and(|old| old.order_type == OrderType::Limit) =>
             {
                 let (id, new_terms) = (order.order, order.terms);
                 if old_terms.is_some_and(|old_terms| keeps_priority(OrderQueue::Book, &old_terms, &new_terms))

@@ -1,6 +1,7 @@
 //! The state that all request handlers share.
 
 use crate::answered::AnsweredOrders;
+use crate::api::consistency::ConsistentReads;
 use crate::api::wallet::probes::Probes;
 use crate::api::{BatchParsers, RequestQueue};
 use crate::deadlines::Deadlines;
@@ -35,6 +36,7 @@ pub(crate) struct App {
     pub(crate) payments: Option<crate::api::funding::Payments>,
     pub(crate) answered: AnsweredOrders,
     pub(crate) probes: Arc<Probes>,
+    pub(crate) consistent_reads: Arc<ConsistentReads>,
     /// The cross-cluster transfer coordinators that have polled this node recently.
     pub(crate) shares: Mutex<transit::Shares>,
     /// The order-changing requests that are in progress.

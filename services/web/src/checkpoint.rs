@@ -2,13 +2,13 @@
 //! much of each had been written.
 
 use crate::history::{Checksums, LogKey, Owner, RecordLog};
-use crate::idempotency::{ExecutedRequests, KeyEncoding};
+use crate::idempotency::KeyEncoding;
 use crate::ledger::{Currency, Ledger};
 use crate::state::{ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
-use exchange_messages::ParticipantId;
 use exchange_messages::customers::FIRST_CREATED;
+use exchange_messages::{ExchangeRules, ParticipantId};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{Nanos, SessionId};
@@ -108,16 +108,6 @@ impl Persist for RecordLog {
     }
 }
 
-impl<T: Persist> Persist for ExecutedRequests<T> {
-    fn save(&self, to: &mut Vec<u8>) {
-        self.0.save(to);
-    }
-
-    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        from.read().map(Self)
-    }
-}
-
 impl Ledger {
     fn save(&self, to: &mut Vec<u8>) {
         self.currencies.save(to);
@@ -211,6 +201,10 @@ impl ExchangeState {
         self.wallet.value_dates.save(to);
         self.ledger.contracts.save(to);
         self.positions.save(to);
+        // 0.6.0 rejects a longer checkpoint, and must read this one until a rollback is no longer possible.
+        if self.rules.has_general_halts() {
+            self.executed.earlier.save(to);
+        }
     }
 
     /// Serializes the first part of a checkpoint, which is all that older checkpoints contain. (The history
@@ -223,7 +217,7 @@ impl ExchangeState {
         self.ledger.save(to);
         self.wallet.save(to);
         self.place.save(to);
-        self.executed.save(to);
+        self.executed.current.save(to);
         self.history.logs.save(to);
         self.corrections.save(to);
         (self.next_key_encoding != KeyEncoding::Printable, self.key_encoding != KeyEncoding::Printable)
@@ -300,7 +294,7 @@ impl ExchangeState {
         self.ledger.restore(from)?;
         self.wallet.restore(from)?;
         self.place = from.read()?;
-        self.executed = from.read()?;
+        self.executed.current = from.read()?;
         self.history.logs = from.read()?;
         self.corrections = from.read()?;
         let (allows_long_ids, has_long_ids) = from.read()?;
@@ -367,6 +361,7 @@ impl ExchangeState {
         if !from.is_empty() {
             (self.wallet.value_dates, self.ledger.contracts, self.positions) = from.read()?;
         }
+        self.executed.earlier = if from.is_empty() { Vec::new() } else { from.read()? };
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =
             |session| self.sessions_with_orders.as_ref().is_some_and(|used| !used.contains(session));

@@ -184,24 +184,35 @@ pub(crate) fn text_of(cl_ord_id: ClOrdId) -> String {
     decode_uuid(cl_ord_id.as_bytes()).unwrap_or_else(|| cl_ord_id.text().to_string())
 }
 
-/// The requests executed in this trading day, by session and ClOrdID. `T` describes a request well enough to
-/// distinguish a retry from a different request with the same key.
+/// How long the requests of a trading day are remembered after its end.
+const GRACE: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
+
+type ByKey<T> = BTreeMap<(SessionId, ClOrdId), T>;
+
+/// The executed requests, by session and ClOrdID. `T` describes a request well enough to distinguish a retry from a
+/// different request with the same key.
 #[derive(Clone, Debug)]
-pub(crate) struct ExecutedRequests<T>(pub(crate) BTreeMap<(SessionId, ClOrdId), T>);
+pub(crate) struct ExecutedRequests<T> {
+    /// Those of this trading day, and of open orders. The engine knows their keys too.
+    pub(crate) current: ByKey<T>,
+    /// Those of the trading days that have ended lately, oldest first, each with its end.
+    pub(crate) earlier: Vec<(Nanos, ByKey<T>)>,
+}
 
 impl<T> Default for ExecutedRequests<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self { current: BTreeMap::new(), earlier: Vec::new() }
     }
 }
 
 impl<T> ExecutedRequests<T> {
     pub(crate) fn insert(&mut self, session: SessionId, cl_ord_id: ClOrdId, request: T) {
-        self.0.insert((session, cl_ord_id), request);
+        self.current.insert((session, cl_ord_id), request);
     }
 
     pub(crate) fn get(&self, session: SessionId, cl_ord_id: ClOrdId) -> Option<&T> {
-        self.0.get(&(session, cl_ord_id))
+        let earlier = self.earlier.iter().rev().map(|(_, requests)| requests);
+        [&self.current].into_iter().chain(earlier).find_map(|requests| requests.get(&(session, cl_ord_id)))
     }
 
     /// Returns the earlier request that this one retries, or `None` if the key is unused.
@@ -217,10 +228,18 @@ impl<T> ExecutedRequests<T> {
         Ok(repeated(self.get(session, cl_ord_id), |first| is_same(first))?)
     }
 
-    /// Evicts the requests that `keep` does not select, so that their keys can be reused in the next trading
-    /// day.
-    pub(crate) fn end_day(&mut self, keep: impl Fn(&T) -> bool) {
-        self.0.retain(|_, request| keep(request));
+    /// Begins the last 24 hours of the requests that `keep` does not select.
+    pub(crate) fn end_day(&mut self, now: Nanos, keep: impl Fn(&T) -> bool) {
+        let mut ended = std::mem::take(&mut self.current);
+        self.current = ended.extract_if(.., |_, request| keep(request)).collect();
+        self.earlier.extend((!ended.is_empty()).then_some((now, ended)));
+    }
+
+    /// Frees the keys of the days that have ended 24 hours ago.
+    pub(crate) fn handle_time(&mut self, now: Nanos) {
+        while self.earlier.first().is_some_and(|(ended, _)| now.since(*ended) >= GRACE) {
+            self.earlier.remove(0);
+        }
     }
 }
 
@@ -359,7 +378,11 @@ mod tests {
         assert!(matches!(executed.find_repeated(session, key, |first| *first == 7), Ok(Some(7))));
         assert_eq!(executed.find_repeated(session, key, |_| false).expect_err("other").status, 422);
         assert!(matches!(executed.find_repeated(SessionId(2), key, |_| false), Ok(None)));
-        executed.end_day(|_| false);
+        executed.end_day(Nanos::SECOND, |_| false);
+        executed.end_day(Nanos(2 * Nanos::SECOND.0), |_| false);
+        executed.handle_time(GRACE);
+        assert_eq!(executed.get(session, key), Some(&7), "24 hours have not passed");
+        executed.handle_time(GRACE.saturating_add(Nanos::SECOND));
         assert!(matches!(executed.find_repeated(session, key, |_| false), Ok(None)));
     }
 }

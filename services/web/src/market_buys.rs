@@ -55,6 +55,12 @@ impl MarketBuys {
             // In continuous trading, a triggered stop order matches at once and needs no reservation. During
             // a volatility interruption it must wait for the auction, so its funds stay reserved.
             (EventData::Triggered(_), _) if instrument.phase() == Phase::Continuous => Price(0),
+            // A stop-loss has turned a limit order into a stop order.
+            (EventData::Triggered(_), Outcome::Changed { before, .. })
+                if before.terms.order_type == OrderType::Limit =>
+            {
+                estimate
+            }
             (EventData::Replaced(_), Outcome::Changed { before, .. }) => {
                 let is_waiting_stop = is_stop && orders.order(id).is_some_and(|order| !order.triggered);
                 let queue = if is_waiting_stop { OrderQueue::Stop } else { OrderQueue::Book };

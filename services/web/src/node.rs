@@ -7,6 +7,7 @@
 use crate::admin::{self, Control, Results, TrustedSession};
 use crate::answered::AnsweredOrders;
 use crate::api;
+use crate::api::consistency::ConsistentReads;
 use crate::api::wallet::probes::Probes;
 use crate::app::{App, Nodes};
 use crate::checkpoint::VERSION;
@@ -62,7 +63,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let connections = started.description.venue().web.max_connections.saturating_mul(2);
     node::client_files::provide(connections, "web.max_connections");
     let keys = read_keys(started)?;
-    let shared = Shared::new(started, &keys);
+    let shared = Shared::new(started, &keys)?;
     crate::retention::start(started, &shared.state, &shared.progress)
         .context("cannot start the thread that removes old history")?;
     let servers = Servers::new(started, &shared, &keys)?;
@@ -103,6 +104,7 @@ struct Shared {
     progress: Progress,
     pending: Arc<PendingRequests>,
     probes: Arc<Probes>,
+    consistent_reads: Arc<ConsistentReads>,
     results: Arc<Results>,
     channels: Arc<Channels>,
     latency: Arc<LatencySamples>,
@@ -110,8 +112,11 @@ struct Shared {
 }
 
 impl Shared {
-    fn new(started: &Started, keys: &ApiKeys) -> Self {
-        Self {
+    fn new(started: &Started, keys: &ApiKeys) -> anyhow::Result<Self> {
+        let consistent_reads =
+            ConsistentReads::start(&started.description).context("cannot start a thread")?;
+        Ok(Self {
+            consistent_reads: Arc::new(consistent_reads),
             state: Arc::new(RwLock::new(initial_state(started, keys))),
             progress: Progress::default(),
             pending: Arc::default(),
@@ -120,7 +125,7 @@ impl Shared {
             channels: Arc::default(),
             latency: Arc::default(),
             nodes: Arc::default(),
-        }
+        })
     }
 }
 
@@ -253,6 +258,7 @@ impl<'a> Servers<'a> {
             payments: self.payments.clone(),
             answered: AnsweredOrders::default(),
             probes: Arc::clone(&self.shared.probes),
+            consistent_reads: Arc::clone(&self.shared.consistent_reads),
             shares: Default::default(),
             changes: api::RequestQueue::default(),
             deadlines: Deadlines::default(),
@@ -428,6 +434,7 @@ pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
     pub(crate) pending: Arc<PendingRequests>,
     probes: Arc<Probes>,
+    consistent_reads: Arc<ConsistentReads>,
     results: Arc<Results>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) latency: Arc<LatencySamples>,
@@ -447,12 +454,14 @@ pub(crate) struct EventHandler {
 impl EventHandler {
     fn new(started: &Started, shared: Shared) -> Self {
         let Started { description: configuration, node, clock, .. } = started;
-        let Shared { state, progress, pending, probes, results, channels, latency, .. } = shared;
+        let Shared { state, progress, pending, probes, consistent_reads, results, channels, latency, .. } =
+            shared;
         let conflator = FeedConflator::new(&state, *clock);
         Self {
             state,
             pending,
             probes,
+            consistent_reads,
             results,
             channels,
             latency,
@@ -630,6 +639,7 @@ impl FollowerNode for EventHandler {
             events.iter().try_for_each(|event| commands.push(event, apply))
         });
         (self.commands, self.gathered) = (commands, gathered);
+        self.consistent_reads.handle_applied();
         applied
     }
 

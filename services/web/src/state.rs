@@ -69,8 +69,7 @@ pub struct ExchangeState {
     pub(crate) keyring: Keyring,
     /// Data for the admin API. Complete only if `serves_customers` is set.
     pub(crate) directory: Directory,
-    /// The order requests that this node's API keys have executed in this trading day, used to recognise
-    /// retries.
+    /// The order requests that this node's API keys have executed lately, used to recognise retries.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
     /// When the trading day began. Checkpoints from release 0.3 or earlier lack this, so the checkpoint's own
     /// time is used instead.
@@ -236,6 +235,7 @@ impl ExchangeState {
         self.history.handle_time(event.header().timestamp);
         // An operator can set the log's time back. Keep the start of the day from ending up in the future.
         self.day_began = self.day_began.min(self.history.time);
+        self.executed.handle_time(self.history.time);
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
             let account_change = self.account_change_in(event);
@@ -376,6 +376,7 @@ impl ExchangeState {
                 let orders = &self.orders;
                 let is_open = |order| orders.order(order).is_some_and(|order| !order.done);
                 self.executed.end_day(
+                    header.timestamp,
                     |request| matches!(request, ExecutedRequest::Placed { order, .. } if is_open(*order)),
                 );
             }
@@ -565,7 +566,7 @@ impl ExchangeState {
         self.orders.order(id).filter(|order| self.sessions_of(session).any(|own| own == order.session))
     }
 
-    /// The session's order that was entered with this ClOrdID, if it is open or from the current trading day.
+    /// The session's order that was entered with this ClOrdID, as long as that key is remembered.
     #[must_use]
     pub(crate) fn order_entered_as(&self, session: SessionId, cl_ord_id: ClOrdId) -> Option<OrderId> {
         match self.executed.get(session, cl_ord_id) {

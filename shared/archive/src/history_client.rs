@@ -146,6 +146,18 @@ impl HistoryClient {
         }
     }
 
+    /// The logger's state, in which `last` has the epoch and the number of its last frame other than a tick.
+    pub(crate) fn last_request(&mut self) -> Result<Box<LoggerState>, ClientError> {
+        match self.request(&Request::Latest)? {
+            Reply::LastRequest(mut state, epoch, seq) => {
+                (state.promised, state.last) =
+                    (state.promised.max(epoch), Position { epoch, seq, ..state.last });
+                Ok(state)
+            }
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
     pub(crate) fn set_read_timeout(&self, timeout: Duration) -> Result<(), ClientError> {
         self.connection.stream().set_read_timeout(Some(timeout)).map_err(self.io("wait for"))
     }

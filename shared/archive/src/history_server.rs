@@ -32,7 +32,7 @@ const UNVERIFIED: &str = "it is not known yet whether all events held here are o
 const NO_JOURNAL: &str = "this logger keeps no journal of events (`events = false`)";
 const OPENING: &str = "this logger is still opening its log";
 /// The maximum number of concurrent connections to one history server. Every follower has one to ask for the
-/// logger's state, and another if it reads this logger's events.
+/// logger's state, and another if it reads this logger's events. A web node has a third for consistent reads.
 pub const MAX_CONNECTIONS: usize = 192;
 /// The maximum number of client sessions whose missed reports can be fetched in one request.
 pub(crate) const MAX_SESSIONS: usize = 1 << 16;
@@ -69,6 +69,8 @@ pub struct HistoryServerSettings {
     pub events_epoch: JournalEpoch,
     /// Supplies the state that followers ask for.
     pub state: StateSource,
+    /// The last frame other than a tick, once the logger has opened its log.
+    pub last_request: Arc<OnceLock<Arc<crate::LastRequest>>>,
     /// The landmarks of the journal of events, once the logger has opened it.
     pub events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     /// The logger's snapshot directory. No other process may write to it.
@@ -211,7 +213,7 @@ impl HistoryServerSettings {
         let mut reader = (Epoch(0), ReportReader::default());
         while let Some(request) = read_message(connection)? {
             // The state is cheap to send, and followers reject their clients if it comes late.
-            if request != Request::State {
+            if !matches!(request, Request::State | Request::Latest) {
                 tracing::debug!(%peer, ?request, "asked");
                 // On Linux this lowers the priority of this thread only. It is an optimisation, so ignore errors.
                 let _ = rustix::process::setpriority_process(None, NICE);
@@ -221,6 +223,13 @@ impl HistoryServerSettings {
                     Some((state, age)) => write_message(connection, &Reply::State(Box::new(state), age))?,
                     None => write_message(connection, &Reply::Refused(OPENING.to_owned()))?,
                 },
+                Request::Latest => {
+                    let reply = (self.state)().zip(self.last_request.get()).map(|((state, _), last)| {
+                        let (epoch, seq) = last.get();
+                        Reply::LastRequest(Box::new(state), epoch, seq)
+                    });
+                    write_message(connection, &reply.unwrap_or_else(|| Reply::Refused(OPENING.to_owned())))?;
+                }
                 Request::List => write_message(connection, &self.list())?,
                 Request::Snapshot(seq) => self.hand_over(connection, seq)?,
                 Request::Keep { seq, length } => {

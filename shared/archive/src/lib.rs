@@ -14,6 +14,7 @@
 //! - [`ReportSource`] and [`ReportFetcher`] fetch reports that clients missed. [`EventSource`] and
 //!   [`EventFetcher`] fetch the complete event stream.
 //! - [`Survey`] decides from every logger's [`LoggerState`] which of them a follower may read.
+//!   [`ReadBarrier`] asks them what a linearizable read must include.
 //! - A checkpoint ([`encode_checkpoint`]) is the equivalent of a snapshot for nodes that build their state
 //!   from events. Each logger stores the latest checkpoint of each role.
 //!
@@ -45,6 +46,7 @@ mod history_server;
 mod history_source;
 mod logger_state;
 mod message;
+mod read_barrier;
 mod report_source;
 mod snapshot_head;
 mod snapshot_reader;
@@ -67,6 +69,7 @@ pub use history_source::{
 pub use journal::{EarlierArchive, ReportRange, link_archive};
 pub use logger_state::{EventId, JournalState, LoggerState, StateClient, VerifiedEvents, without_outdated};
 pub use message::SnapshotEntry;
+pub use read_barrier::{LastRequest, ReadBarrier, Round, Verdict};
 pub use report_source::{FetchedReports, NoReportSource, ReportFetcher, ReportSource};
 pub use snapshot_head::{
     HEAD_LEN, MAX_DEFINITIONS_LEN, MAX_LEDGER_LEN, OLDEST_VERSION, SnapshotHead, SnapshotInfo, VERSION,

@@ -87,10 +87,25 @@ impl StateClient {
     /// # Errors
     /// The logger is unreachable, or is still opening its log.
     pub fn ask(&mut self) -> Result<(LoggerState, Nanos), ClientError> {
+        self.with_client(HistoryClient::logger_state).map(|(state, age)| (*state, age))
+    }
+
+    pub(crate) fn ask_last_request(&mut self) -> Result<Box<LoggerState>, ClientError> {
+        self.with_client(HistoryClient::last_request)
+    }
+
+    pub(crate) fn is_connected(&self) -> bool {
+        self.client.is_some()
+    }
+
+    fn with_client<T>(
+        &mut self,
+        ask: fn(&mut HistoryClient) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
         let mut client = self.client.take().map_or_else(|| self.connect(), Ok)?;
-        let (state, age) = client.logger_state()?;
+        let answer = ask(&mut client)?;
         self.client = Some(client);
-        Ok((*state, age))
+        Ok(answer)
     }
 
     fn connect(&self) -> Result<HistoryClient, ClientError> {

@@ -9,7 +9,7 @@ use seal::ChannelError;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 use std::time::Duration;
-use wire::{Nanos, Outbound, Position, ReportSeq, Seq, SessionId};
+use wire::{Epoch, Nanos, Outbound, Position, ReportSeq, Seq, SessionId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The longest message, in bytes.
@@ -49,6 +49,8 @@ pub(crate) enum Request {
     Damaged { is_event: bool, number: u64 },
     /// Asks for the logger's state.
     State,
+    /// Asks for the logger's state, and for its last frame that is no tick.
+    Latest,
 }
 
 /// A reply.
@@ -75,6 +77,8 @@ pub(crate) enum Reply {
     Begins(Outbound),
     /// The logger's state, and how long ago it was taken.
     State(Box<LoggerState>, Nanos),
+    /// The logger's state, which may be a little old, and where its last frame other than a tick is now.
+    LastRequest(Box<LoggerState>, Epoch, Seq),
 }
 
 /// A snapshot of a logger.

@@ -100,6 +100,29 @@ fn rank(position: Position) -> (Epoch, Seq) {
     (position.epoch, position.seq)
 }
 
+/// The latest time at which a majority of the voters had answered, and the longest of their logs. Each answer comes
+/// with a time at or before which it was true.
+pub(crate) fn latest_majority<T: Copy + Ord>(answers: &[(&LoggerState, T)]) -> Option<(T, Position)> {
+    let grants = answers.iter().filter_map(|(state, _)| state.grant.as_ref());
+    let grant = grants.max_by_key(|grant| (grant.epoch, grant.started))?;
+    let among = |voters: &Electorate| {
+        // A voter that has promised a later epoch may have been replaced in it.
+        let votes = |state: &LoggerState| voters.contains(state.voter) && state.promised <= grant.epoch;
+        let mut answers: Vec<_> = answers.iter().filter(|(state, _)| votes(state)).collect();
+        answers.sort_by_key(|(_, at)| Reverse(*at));
+        let majority = answers.get(..voters.majority())?;
+        let longest = majority.iter().map(|(state, _)| state.last).max_by_key(|it| rank(*it))?;
+        Some((majority.last()?.1, longest))
+    };
+    let (at, log) = among(&grant.loggers)?;
+    if grant.started {
+        return Some((at, log));
+    }
+    // Until the epoch is known to have started, the previous voters may still be the ones that commit.
+    let (earlier_at, earlier_log) = among(grant.quorum.voters())?;
+    Some((at.min(earlier_at), std::cmp::max_by_key(log, earlier_log, |it| rank(*it))))
+}
+
 impl Survey {
     /// Creates a survey of `loggers`, whose answers count for `max_age`.
     #[must_use]
@@ -241,28 +264,11 @@ impl Survey {
 
     /// The latest target that the answers establish, if the voters in effect have answered.
     fn target(&self, now: Nanos) -> Option<Target> {
-        let grants = self.states().filter_map(|(_, state, _)| state.grant.as_ref());
-        let grant = grants.max_by_key(|grant| (grant.epoch, grant.started))?;
-        let (mut at, mut log) = self.latest_majority(&grant.loggers, grant.epoch)?;
-        // Until the epoch is known to have started, the previous voters may still be the ones that commit.
-        if !grant.started {
-            let (earlier_at, earlier_log) = self.latest_majority(grant.quorum.voters(), grant.epoch)?;
-            (at, log) = (at.min(earlier_at), std::cmp::max_by_key(log, earlier_log, |it| rank(*it)));
-        }
+        let answers: Vec<_> = self.states().map(|(_, state, at)| (state, at)).collect();
+        let (at, log) = latest_majority(&answers)?;
         let fresh = self.states().filter(|(_, _, at)| self.is_fresh(now, *at));
         let executed = fresh.map(|(_, state, _)| state.executed).max_by_key(|it| rank(*it))?;
         Some(Target { at, log, executed, events: None })
-    }
-
-    /// For the majority of `voters` that has answered last: its oldest answer's time, and its longest log.
-    fn latest_majority(&self, voters: &Electorate, epoch: Epoch) -> Option<(Nanos, Position)> {
-        // A voter that has promised a later epoch may have been replaced in it.
-        let votes = |state: &LoggerState| voters.contains(state.voter) && state.promised <= epoch;
-        let mut answers: Vec<_> = self.states().filter(|(_, state, _)| votes(state)).collect();
-        answers.sort_by_key(|(_, _, at)| Reverse(*at));
-        let majority = answers.get(..voters.majority())?;
-        let longest = majority.iter().map(|(_, state, _)| state.last).max_by_key(|it| rank(*it))?;
-        Some((majority.last()?.2, longest))
     }
 
     fn find_events_of_targets(&mut self, now: Nanos) {

@@ -70,7 +70,7 @@ close = "09:00:00"
     Plan::with_text(
         Subject { dialect: node::Dialect { schema: &OldRules, ..EXCHANGE.dialect }, ..EXCHANGE },
         seed,
-        |text| text + calendar,
+        |text| text.replace(BY_HAND, calendar),
     )
 }
 
@@ -87,7 +87,8 @@ weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
 open = "07:59:00"
 close = "08:01:00"
 "#;
-    let text = configuration_text(EXCHANGE, 1, 1, 1, 1, Durability::Synced, &mut Random::new(0)) + CALENDAR;
+    let text = configuration_text(EXCHANGE, 1, 1, 1, 1, Durability::Synced, &mut Random::new(0))
+        .replace(BY_HAND, CALENDAR);
     let mut plan = Plan { has_host_faults: true, ..of(seed) };
     plan.configuration.venue_mut().calendar = Configuration::parse(Path::new("simulated.toml"), &text)
         .unwrap_or_else(|error| panic!("the simulator's calendar is refused: {error}"))
@@ -256,6 +257,9 @@ pub fn with_removals(seed: u64) -> Plan {
     Plan::removals(EXCHANGE, seed)
 }
 
+/// The calendar of the market, unless a plan replaces it.
+const BY_HAND: &str = "[calendar]\nby_hand = true\n";
+
 /// A participant with an account and a session, which all have this number. Keys that follow are the session's.
 fn member_text(number: u32, comp_id: &str) -> String {
     format!(
@@ -263,6 +267,7 @@ fn member_text(number: u32, comp_id: &str) -> String {
 [[participant]]
 id = {number}
 name = "{comp_id}"
+self_trade = "allow"
 
 [[account]]
 id = {number}
@@ -299,6 +304,7 @@ resend_messages = 4096
 resend_bytes = "1MiB"
 "#,
     );
+    text.push_str(BY_HAND);
     text.push_str("[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 4\n");
     for client in 1..=clients {
         // So little that some orders are refused.
@@ -309,6 +315,7 @@ resend_bytes = "1MiB"
 [[participant]]
 id = {client}
 name = "Client {client}"
+self_trade = "allow"
 
 [[account]]
 id = {client}
@@ -350,6 +357,7 @@ tick = 1
 lot = 10
 checks = "none"
 algorithm = "pro-rata"
+dynamic_corridor = "none"
 "#,
     );
     text

@@ -293,7 +293,11 @@ impl LocalPlan {
         }
         for n in 1..=self.publishers {
             let (feed, depth) = (ports.udp()?, ports.udp()?);
-            let groups = format!("\nfeed = \"{}:{feed}\"\ndepth = \"{}:{depth}\"", group(7), group(7));
+            let groups = format!(
+                "\nfeed_format = \"itch\"\nfeed = \"{}:{feed}\"\ndepth = \"{}:{depth}\"",
+                group(7),
+                group(7)
+            );
             node(&mut text, format!("publisher-{n}"), "publisher", groups, ports.both()?)?;
         }
         for n in 1..=self.reporters {
@@ -394,7 +398,16 @@ impl Instrument {
 impl LocalPlan {
     /// Writes the currencies, the instruments, and a participant, account and session for each client. All
     /// instruments have funds checks enabled.
+    ///
+    /// Generated orders cross those of their own session, and jump between prices. So nothing here interrupts them: no
+    /// self-trade prevention, no corridor, and no end of the day unless the plan has a calendar.
     fn market(&self, text: &mut String) -> anyhow::Result<()> {
+        if !self.more.contains("[calendar]") {
+            writeln!(text, "\n[calendar]\nby_hand = true")?;
+        }
+        if !self.more.contains("[customers]") {
+            writeln!(text, "\n[customers]\nself_trade = \"allow\"")?;
+        }
         writeln!(text, "\n[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 6")?;
         if self.has_euros {
             writeln!(text, "\n[[currency]]\nid = 2\ncode = \"EUR\"\ndecimals = 6")?;
@@ -411,7 +424,7 @@ impl LocalPlan {
             };
             let shares = self.instruments.iter().map(shares).collect::<Vec<_>>().join(", ");
             let money = money.unwrap_or(STARTING_MONEY);
-            writeln!(text, "\n[[participant]]\nid = {id}\nname = \"Owner {id}\"")?;
+            writeln!(text, "\n[[participant]]\nid = {id}\nname = \"Owner {id}\"\nself_trade = \"allow\"")?;
             writeln!(text, "\n[[account]]\nid = {id}\nparticipant = {id}")?;
             writeln!(text, "money = [{{ currency = \"USD\", amount = \"{money}\" }}]\nshares = [{shares}]")?;
             writeln!(text, "\n[[session]]\nid = {id}\ncomp_id = \"{comp_id}\"\nparticipant = {id}")?;
@@ -433,6 +446,12 @@ impl LocalPlan {
                 writeln!(text, "quantity_decimals = {qty_decimals}")?;
             }
             writeln!(text, "currency = \"USD\"\nchecks = \"funds\"\nmaker_fee_ppm = 20\ntaker_fee_ppm = 50")?;
+            writeln!(text, "dynamic_corridor = \"none\"")?;
+            if self.publishers > 0 {
+                // The highest price of ITCH, which keeps decimals beyond four if the tick needs them.
+                let highest = u32::MAX / 10_u32.pow((*price_decimals).max(4).into());
+                writeln!(text, "band_high = \"{highest}\"")?;
+            }
             if let Some(percent) = self.collar_percent {
                 let first = instrument.first_price();
                 let collar = instrument.price(first * i64::from(percent) / 100);

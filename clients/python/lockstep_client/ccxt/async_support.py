@@ -142,7 +142,7 @@ class lockstep(Exchange):
                 "insufficientFunds": InsufficientFunds, "insufficientShares": InsufficientFunds,
                 "unknownSymbol": BadSymbol, "wouldMatch": OrderImmediatelyFillable, "stopPriceReached": OrderImmediatelyFillable,
                 "unknownOrder": OrderNotFound, "orderFinished": OrderNotFound,
-                "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded,
+                "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded, "orderTooOld": RateLimitExceeded,
                 "notCurrent": ExchangeNotAvailable, "exchangeUnreachable": ExchangeNotAvailable,
                 "outcomeUnknown": RequestTimeout,
             }},

@@ -18,10 +18,12 @@ decimals = 6
 [[participant]]
 id = 1
 name = "Alfa"
+self_trade = "allow"
 
 [[participant]]
 id = 2
 name = "Bravo"
+self_trade = "allow"
 
 [[account]]
 id = 1
@@ -235,7 +237,7 @@ fn limits_that_differ_from_the_log_are_reported_and_those_of_the_log_count() {
 #[test]
 fn a_new_entry_is_defined_with_the_money_shares_and_rights_that_it_begins_with() {
     let more = format!(
-        "{MARKET}\n[[currency]]\nid = 2\ncode = \"EUR\"\ndecimals = 2\n[[participant]]\nid = 3\nname = \"Charlie\"\nverified = false\n\
+        "{MARKET}\n[[currency]]\nid = 2\ncode = \"EUR\"\ndecimals = 2\n[[participant]]\nid = 3\nname = \"Charlie\"\nself_trade = \"allow\"\nverified = false\n\
          [[account]]\nid = 3\nparticipant = 3\nmoney = [{{ currency = \"EUR\", amount = \"5\" }}]\nshares = [{{ symbol = \"NEW\", qty = 7 }}]\n\
          [[session]]\nid = 5\ncomp_id = \"CHARLIE\"\nparticipant = 3\ndrop_copy = {{ accounts = [3] }}\n\
          [[instrument]]\nid = 2\nsymbol = \"NEW\"\nprice_decimals = 0\ntick = 1\nchecks = \"risk\"\n"

@@ -151,13 +151,13 @@ fn orders_survive_a_disconnect_unless_cancel_on_disconnect_is_configured() {
 }
 
 #[test]
-fn corridors_extensions_and_random_ends_are_off_unless_configured() {
+fn corridors_extensions_and_random_ends_are_as_configured() {
     let controls = |keys: &str| {
         let instrument = "[[instrument]]\nid = 9\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1\nchecks = \"none\"";
         let cluster = with(&format!("{instrument}\n{keys}"))?;
         Ok::<_, String>(cluster.venue().price_controls.get(&exchange_messages::InstrumentId(9)).copied())
     };
-    assert_eq!(controls(""), Ok(None));
+    assert_eq!(controls("dynamic_corridor = \"none\""), Ok(None));
     let set = controls("dynamic_corridor = \"2.5%\"\nextension = \"30s\"").unwrap().unwrap();
     assert_eq!(
         ({ set.dynamic_corridor }.0, set.interruption_ms, set.extensions, set.random_end_ms),
@@ -165,7 +165,7 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
     );
     for (keys, remedy) in [
         ("static_corridor = \"5\"", "as in \"5%\""),
-        ("interruption = \"1min\"", "needs a static_corridor or a dynamic_corridor"),
+        ("collar = \"5\"\ninterruption = \"1min\"", "needs a static_corridor or a dynamic_corridor"),
         ("auction_corridor = \"5%\"", "as in extension = \"1min\""),
         ("random_end = \"2h\"", "random_end must be between 1ms and 1h"),
     ] {
@@ -220,7 +220,7 @@ fn the_documented_defaults_are_valid_and_change_nothing() {
 
 #[test]
 fn mistakes_in_a_network_without_multicast_are_named() {
-    let publisher = "[[node]]\nname = \"feed\"\nid = 90\nrole = \"publisher\"\naddress = \"127.0.0.1:32090\"\n\
+    let publisher = "[[node]]\nname = \"feed\"\nid = 90\nrole = \"publisher\"\nfeed_format = \"wide\"\naddress = \"127.0.0.1:32090\"\n\
                      feed = \"239.255.42.7:31007\"\nconsumers = [\"10.0.0.7\"]\n";
     let unicast = "[network]\ntransport = \"unicast\"\n";
     assert!(!with(&format!("{unicast}{publisher}")).unwrap().uses_multicast());
@@ -544,7 +544,7 @@ fn a_datagram_size_with_which_no_stream_would_open_is_rejected() {
 fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
     let publisher = |name: &str, id: u16, more: &str| {
         format!(
-            "[[node]]\nname = \"{name}\"\nid = {id}\nrole = \"publisher\"\naddress = \"127.0.0.1:{}\"\n{more}\n",
+            "[[node]]\nname = \"{name}\"\nid = {id}\nrole = \"publisher\"\nfeed_format = \"wide\"\naddress = \"127.0.0.1:{}\"\n{more}\n",
             32_000 + id
         )
     };
@@ -732,13 +732,15 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
             "[[node]]\nname = \"p\"\nid = 77\nrole = \"{role}\"\naddress = \"127.0.0.1:31777\"\n{fields}"
         ))
     };
-    let publisher = |fields: &str| node("publisher", &format!("feed = \"239.255.42.77:31077\"\n{fields}"));
-    let cluster = publisher("feed_format = \"wide\"\nmarket_fix = \"[::]:9880\"").unwrap();
+    let publisher = |fields: &str| {
+        node("publisher", &format!("feed = \"239.255.42.77:31077\"\nfeed_format = \"wide\"\n{fields}"))
+    };
+    let cluster = publisher("market_fix = \"[::]:9880\"").unwrap();
     let settings = cluster.node("p").unwrap().publisher;
     assert_eq!(settings.feed_format, node::configuration::FeedFormat::Wide);
     assert_eq!((settings.market_fix, settings.market_fix_tls), ("[::]:9880".parse().ok(), None));
     for (rejected, why) in [
-        (publisher("feed_format = \"long\""), "`itch` or `wide`"),
+        (node("publisher", "feed_format = \"long\""), "`itch` or `wide`"),
         (publisher("market_fix = \"127.0.0.1:0\""), "need a port each"),
         (publisher("market_fix = \"127.0.0.1:31777\""), "need a port each"),
         (publisher("market_fix = \"127.0.0.1:9878\""), "have the same address 127.0.0.1:9878"),

@@ -20,6 +20,7 @@ decimals = 4
 [[participant]]
 id = 7
 name = "Seven"
+self_trade = "allow"
 
 [[account]]
 id = 70
@@ -373,7 +374,12 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
             "[[instrument]]",
             "collar: \"0.555\" is not a number with at most 2",
         ),
-        ("reference = \"5\"", "reference = \"0\"", "[[instrument]]", "reference must be in 1..="),
+        (
+            "reference = \"5\"",
+            "reference = \"99999999999999\"",
+            "[[instrument]]",
+            "reference must be in 0..=",
+        ),
         (
             "maker_fee_ppm = 1\n",
             "maker_fee_ppm = 1000001\n",

@@ -1,6 +1,6 @@
 //! The schedules of the configuration: session hours, resets of sequence numbers, and the trading calendar.
 
-use crate::common::{default_text, parse, with};
+use crate::common::{default_text, parse};
 use calendar::{ResetPolicy, SessionHours, SessionSchedule, Weekday, Weekdays, Zone, parse_time};
 use exchange_config::ExchangeConfiguration as _;
 use exchange_messages::terms::Phase;
@@ -80,7 +80,7 @@ fn an_incomplete_or_contradictory_schedule_is_refused_with_the_reason() {
 
 /// The default cluster with this trading calendar.
 fn with_calendar(lines: &str) -> Result<Configuration, String> {
-    with(&format!("[calendar]\n{lines}\n"))
+    parse(&default_text().replace("zone = \"UTC\"", lines))
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn the_trading_calendar_has_half_days_and_holidays_and_opens_the_instruments() {
         cluster.venue().instruments.iter().all(|terms| terms.phase == Phase::Closed),
         "the calendar opens them"
     );
-    let market = with("").unwrap();
+    let market = with_calendar("by_hand = true").unwrap();
     assert!(
         market.venue().calendar.is_none()
             && market.venue().instruments.iter().all(|terms| terms.phase == Phase::Continuous)

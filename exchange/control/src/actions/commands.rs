@@ -5,6 +5,7 @@ use super::phrases::{Phrases, add_currency, login, until, word};
 use cluster::text::Utc;
 use cluster::{OperatorRequest, SignedInstruction, control};
 use exchange_messages::keys::{ApiKey, TokenHash};
+use exchange_messages::operators::AllKeys;
 use exchange_messages::terms::DropCopy;
 use exchange_messages::{AttachmentKind, Command, CommandKind, InstrumentId, ParticipantId};
 use exchange_schema::ExchangeAdminCommand;
@@ -129,7 +130,11 @@ pub fn describe_command(
             let key = ApiKey { token: body.token, expires: body.expires, scopes: body.scopes, is_revoked: 0 };
             say.key("an API key", body.participant, &key)
         }
-        Command::RevokeKey(body) => format!("revoke API key {}", { body.key }),
+        Command::RevokeKey(body) => {
+            let others =
+                say.attached.value().map_or("", |AllKeys(_)| " and all other keys of its participant");
+            format!("revoke API key {}{others}", { body.key })
+        }
         Command::TrustSession(body) => say.trust(body.session, body.token),
         Command::Propose(body) => {
             format!(
@@ -141,9 +146,7 @@ pub fn describe_command(
         Command::WithdrawProposal(body) => format!("withdraw the proposal {:016x}", { body.id }),
         Command::SetCustomerTerms(body) => say.customer_terms(body.participant, body.terms),
         Command::SetCustomerLimits(body) => say.limits("customers", body.instrument, &body.limits),
-        Command::SetLedgerRights(body) => {
-            format!("give {} {}", say.participant(body.participant), body.rights)
-        }
+        Command::SetLedgerRights(body) => say.ledger_rights(body.participant, body.rights),
         Command::VoidHold(body) => {
             format!("void the hold {} on {}", say.string(body.hold), say.named(body.account))
         }

@@ -4,11 +4,12 @@ use super::Names;
 use cluster::text::Utc;
 use decimals::amount::format as decimal;
 use exchange_messages::auction::{Corridor, PriceControls};
+use exchange_messages::batch::LedgerRights;
 use exchange_messages::batch::{MovementId, NamedAccount};
 use exchange_messages::customers::{CustomerTerms, SessionLogin};
 use exchange_messages::keys::{ApiKey, TokenHash};
 use exchange_messages::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, MinimumValue, TickBand};
-use exchange_messages::operators::{KeepHalts, UnlessDebt};
+use exchange_messages::operators::{KeepHalts, Unchanged, UnlessDebt};
 use exchange_messages::strings::AttachedStrings;
 use exchange_messages::terms::{
     AccountStatus, Bands, InstrumentTerms, LeadMarketMaker, MassScope, Overdraft, Permission, Phase,
@@ -238,8 +239,25 @@ impl Phrases<'_> {
     }
 
     pub(super) fn status(&self, id: AccountId, status: AccountStatus, overdraft: Overdraft) -> String {
-        let overdraft = if overdraft == Overdraft::Allowed { "with" } else { "without" };
-        format!("set {} to {}, {overdraft} overdraft", self.account(id), word(status))
+        let overdraft = match (self.attached.value(), overdraft) {
+            (Some(Unchanged(1..)), _) => "",
+            (_, Overdraft::Allowed) => ", with overdraft",
+            (_, Overdraft::Refused) => ", without overdraft",
+        };
+        format!("set {} to {}{overdraft}", self.account(id), word(status))
+    }
+
+    pub(super) fn ledger_rights(&self, id: ParticipantId, granted: LedgerRights) -> String {
+        let participant = self.participant(id);
+        let Some(Unchanged(kept)) = self.attached.value() else {
+            return format!("give {participant} {granted}");
+        };
+        let revoked = LedgerRights { bits: LedgerRights::ALL & !kept & !granted.bits };
+        match (granted.bits, revoked.bits) {
+            (_, 0) => format!("give {participant} {granted}"),
+            (0, _) => format!("take {revoked} from {participant}"),
+            _ => format!("give {participant} {granted}, and take {revoked}"),
+        }
     }
 
     pub(super) fn permission(&self, account: AccountId, id: InstrumentId, permission: Permission) -> String {

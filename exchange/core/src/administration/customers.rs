@@ -73,7 +73,7 @@ impl Exchange {
             let key = self
                 .sessions
                 .keys
-                .add(Key { participant, state }, &mut self.session_orders)
+                .add(Key { participant, state, maker: None }, &mut self.session_orders)
                 .expect("it was checked");
             self.sessions.announce_key(key, context.events);
         }

@@ -122,7 +122,11 @@ impl Exchange {
     pub(crate) fn add_instrument(&mut self, terms: &InstrumentTerms) -> Option<()> {
         let orders = &mut self.orders;
         let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-        self.instruments.define(terms, self.rules, &self.ledger.accounts, open).map(|_| ())
+        self.instruments.define(terms, self.rules, &self.ledger.accounts, open)?;
+        let instrument = self.instruments.existing(terms.instrument);
+        self.general_halt.cover(&mut instrument.terms);
+        instrument.market.phase = instrument.terms.phase;
+        Some(())
     }
 
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {

@@ -17,10 +17,11 @@ use exchange_messages::event::{
     VerificationChanged,
 };
 use exchange_messages::extension::IdCheck;
-use exchange_messages::terms::{MassScope, Phase, TimeInForce, Trading, Verification};
+use exchange_messages::terms::{AccountStatus, MassScope, Phase, TimeInForce, Trading, Verification};
 use exchange_messages::{
     AccountId, ClOrdId, Command, CommandKind, ExchangeRules, InstrumentId, ParticipantId,
 };
+use std::collections::BTreeSet;
 use wire::operators::OperatorAction;
 use wire::{AttachmentBuffer, Attachments, Event, SessionId};
 
@@ -117,6 +118,39 @@ impl Exchange {
             exchange.cancel_without_result(scope, CancelReason::ParticipantStopped, context, |order| {
                 order.participant == participant
             });
+        });
+    }
+
+    /// Cancels the orders of an account that may no longer pay, since their fills could not be rejected.
+    pub(crate) fn cancel_orders_of_account(
+        &mut self,
+        account: AccountId,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+    ) {
+        let is_in_use =
+            self.ledger.account_status(account).is_some_and(|(status, _)| status != AccountStatus::Closed);
+        if is_in_use && self.rules.restrictions_cancel_orders() {
+            self.with_scope_of_account(account, |exchange, scope| {
+                exchange.cancel_without_result(
+                    scope,
+                    reason,
+                    context,
+                    |order| { order.view.account } == account,
+                );
+            });
+        }
+    }
+
+    /// When rules version 11 begins, cancels the orders of the accounts that were restricted before.
+    pub(crate) fn cancel_orders_of_restricted_accounts(&mut self, context: &mut CommandContext<'_>) {
+        let is_restricted = |account: &AccountId| {
+            self.ledger.account_status(*account).is_some_and(|(status, _)| status.is_restricted())
+        };
+        let accounts: BTreeSet<_> =
+            self.orders.slots().map(|(_, order)| order.view.account).filter(is_restricted).collect();
+        self.cancel_without_result(OrderScope::All, CancelReason::Operator, context, |order| {
+            accounts.contains(&{ order.view.account })
         });
     }
 

@@ -4,6 +4,7 @@
 //! price is recomputed, so every fill can be settled.
 
 pub(crate) mod calls;
+pub(crate) mod general_halt;
 pub(crate) mod phase_ends;
 pub(crate) mod phases;
 pub(crate) mod unfunded_buys;

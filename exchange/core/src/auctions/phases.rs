@@ -28,19 +28,41 @@ fn is_reachable(from: Phase, to: Phase) -> bool {
 impl Exchange {
     /// Changes the phase of one instrument, or of all that allow this change.
     pub(crate) fn set_phase(&mut self, command: &SetPhase, context: &mut CommandContext<'_>) {
-        let SetPhase { instrument, phase, act, .. } = *command;
+        let SetPhase { instrument, phase, .. } = *command;
+        let is_kept = context.is_from_calendar() && self.rules.halts_outlast_the_calendar()
+            || self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
         let has_moved = if instrument == InstrumentId::ALL {
+            let is_general = self.rules.has_general_halts();
+            let was_active = self.general_halt.is_active;
+            if is_general && (phase == Phase::Halted || !is_kept) {
+                self.general_halt.is_active = phase == Phase::Halted;
+            }
             // Closing all instruments begins with a list of their orders, which must not have pending ones.
             if phase == Phase::Closed {
                 self.report_pending_in(OrderScope::All, context);
             }
             let mut move_all = |exchange: &mut Self| {
                 let all = exchange.instruments.numbers();
-                all.fold(false, |moved, id| exchange.move_instrument(id, phase, act, context) | moved)
+                all.fold(exchange.general_halt.is_active != was_active, |moved, id| {
+                    let is_halted = |exchange: &mut Self| {
+                        exchange.instruments.get(id).is_some_and(|found| found.market.phase == Phase::Halted)
+                    };
+                    let was_halted = is_halted(exchange);
+                    let is_own_halt = is_general
+                        && phase != Phase::Halted
+                        && !exchange.general_halt.instruments.contains(&id);
+                    let has_moved = exchange.move_instrument(id, command, is_kept || is_own_halt, context);
+                    if is_general && !was_halted && is_halted(exchange) {
+                        exchange.general_halt.instruments.insert(id);
+                    }
+                    moved | has_moved
+                })
             };
             if phase == Phase::Closed { self.closing_all(move_all) } else { move_all(self) }
         } else if self.instruments.get(instrument).is_some() {
-            self.move_instrument(instrument, phase, act, context)
+            // An instrument that is halted by name during a general halt stays halted after it.
+            phase == Phase::Halted && self.general_halt.instruments.remove(&instrument)
+                || self.move_instrument(instrument, command, is_kept, context)
         } else {
             return reject_command(CommandKind::SetPhase, RejectReason::UnknownInstrument, context);
         };
@@ -54,8 +76,8 @@ impl Exchange {
     fn move_instrument(
         &mut self,
         id: InstrumentId,
-        phase: Phase,
-        act: OperatorAction,
+        &SetPhase { phase, act, .. }: &SetPhase,
+        keeps_halt: bool,
         context: &mut CommandContext<'_>,
     ) -> bool {
         let is_listed = |_: &_| !self.instruments.is_delisted(id);
@@ -70,8 +92,7 @@ impl Exchange {
         // If the closing auction is due to start while another auction call (such as a volatility
         // interruption) is still running, that call turns into the closing auction.
         let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;
-        let keeps_halts = self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
-        if (is_scheduled || keeps_halts) && from == Phase::Halted {
+        if keeps_halt && from == Phase::Halted {
             if phase == Phase::Closed {
                 self.cancel_after_close(id, context);
             }
@@ -135,6 +156,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Phase {
         self.check_market_buys(id, context);
+        self.general_halt.instruments.remove(&id);
         let instrument = self.instruments.existing(id);
         let before = std::mem::replace(&mut instrument.market.phase, phase);
         instrument.terms.phase = phase;

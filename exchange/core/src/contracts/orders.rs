@@ -13,7 +13,9 @@ use book::Slot;
 use exchange_messages::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{OrderType, Terms, TimeInForce};
-use exchange_messages::{AccountId, AttachmentKind, ClOrdId, InstrumentId, Money, OrderId, Price, Qty};
+use exchange_messages::{
+    AccountId, AttachmentKind, ClOrdId, ExchangeRules, InstrumentId, Money, OrderId, Price, Qty,
+};
 use ledger::{
     Exposure, FIRST_ACCOUNT, HoldingId, PositionKey, REDUCE_ONLY, RiskRequest, notional_value, signed,
 };
@@ -93,7 +95,12 @@ impl Exchange {
         self.check_account(market.checks, account.as_ref(), participant)?;
         let account = account.ok_or(RejectReason::UnknownAccount)?;
 
-        let (fees, worst) = (self.fees_for(&market, participant), checks::worst_price(instrument, terms));
+        let (fees, mut worst) = (self.fees_for(&market, participant), checks::worst_price(instrument, terms));
+        if checks::is_unpriced(terms) && self.rules.bounds_market_orders_in_contracts() {
+            let best = self.best_price(&market, side.opposite());
+            worst =
+                contract.bound_market_order(side, worst, &instrument.terms.bands, instrument.reference, best);
+        }
         let price = if checks::is_unpriced(terms) {
             let taker = Taker { terms, limit: worst, participant, fees, qty };
             Some(self.offered(&taker, None, &market, context).last).filter(|last| *last != Price(0))

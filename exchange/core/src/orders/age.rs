@@ -5,11 +5,8 @@
 //! retry of an order that did execute must still get that order's state. Whatever lowers risk executes at any
 //! age.
 
-use crate::exchange::CommandContext;
-use exchange_messages::attachment::TooOld;
-use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{Side, Terms};
-use wire::{AttachmentBuffer, Attachments, Nanos};
+use wire::Nanos;
 
 /// The limit on an order's age until the log sets one.
 pub(crate) const UNLIMITED: Nanos = Nanos(u64::MAX);
@@ -23,20 +20,4 @@ pub(crate) fn adds_risk(old: &Terms, new: &Terms) -> bool {
     };
     let lifetime = |terms: &Terms| (terms.stop_price, terms.time_in_force, terms.expire);
     is_more_aggressive || { new.qty } > { old.qty } || lifetime(new) != lifetime(old)
-}
-
-impl CommandContext<'_> {
-    /// Whether the request's age is the cause of its rejection.
-    pub(crate) fn has_expired(&self, reason: RejectReason) -> bool {
-        self.is_too_old && reason == TooOld::REASON
-    }
-}
-
-/// The attachments of a rejection because of age: those that the request echoes, and the mark.
-#[cold]
-pub(crate) fn with_mark(echoed: Attachments<'_>) -> AttachmentBuffer {
-    let mut all = AttachmentBuffer::default();
-    all.set(echoed);
-    all.add(&TooOld(1));
-    all
 }

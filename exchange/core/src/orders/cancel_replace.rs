@@ -513,11 +513,14 @@ impl Exchange {
         }
         checks::check_bands(instrument, &terms)?;
         if order.ladder == LadderKind::Stop {
-            checks::check_stop_waits(instrument, &terms, self.rules)?;
+            checks::check_stop_waits(instrument, &terms, self.rules)
+                .inspect_err(|_| context.note_rejected_stop(instrument, &terms, self.rules))?;
         }
         if let Some(stop_loss) = condition.stop_loss.filter(|stop_loss| stop_loss.is_triggered == 0) {
             let before = had.stop_loss.map(|before: StopLoss| before.as_stop(own));
-            self.check_stop_loss(instrument, stop_loss, &terms, before.as_ref())?;
+            self.check_stop_loss(instrument, stop_loss, &terms, before.as_ref()).inspect_err(|_| {
+                context.note_rejected_stop(instrument, &stop_loss.as_stop(&terms), self.rules);
+            })?;
             let passes = had.stop_loss.is_some_and(|before| stop_loss.passes_its_limit(before, terms.side));
             if passes && self.rules.keeps_unnamed_terms() {
                 return Err(RejectReason::StopPriceRefused);
@@ -642,8 +645,7 @@ impl Exchange {
             Some(extension) => {
                 self.report_order(context, Addressee { session, echo }, &Extended { body, extension });
             }
-            None if context.has_expired(reason) => {
-                let attached = age::with_mark(self.echoes.get(echo));
+            None if let Some(attached) = context.with_mark(reason, self.echoes.get(echo)) => {
                 self.sessions.report_with(context.events, session, &body, attached.get());
             }
             None => self.report_order(context, Addressee { session, echo }, &body),

@@ -18,6 +18,7 @@ pub(crate) mod open_orders;
 pub(crate) mod participant_orders;
 pub(crate) mod pending_cancels;
 pub(crate) mod recent_mass_cancels;
+mod rejection_marks;
 pub(crate) mod status;
 pub(crate) mod stop_conditions;
 pub(crate) mod stop_index;

@@ -10,7 +10,6 @@
 use crate::contracts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
-use crate::orders::age;
 use crate::orders::checks;
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdKey, ClOrdIdRef, ClOrdIdState};
 use crate::orders::echoes::EchoId;
@@ -233,8 +232,7 @@ impl Exchange {
         let view = new_view(OrderId(0), terms, cl_ord_id, account);
         let order = OrderView { status: OrderStatus::Rejected, leaves: Qty(0), ..view };
         let body = Rejected { order, original, reason, reserved: [0; 7] };
-        if context.has_expired(reason) {
-            let attached = age::with_mark(context.attachments.returned());
+        if let Some(attached) = context.with_mark(reason, context.attachments.returned()) {
             return self.sessions.report_with(context.events, session, &body, attached.get());
         }
         let key = &self.cl_ord_ids.key(session, cl_ord_id);
@@ -302,10 +300,13 @@ impl Exchange {
         let limit = checks::worst_price(instrument, terms);
         let ladder = initial_ladder(market.phase, terms);
         if ladder == LadderKind::Stop {
-            checks::check_stop_waits(instrument, terms, self.rules)?;
+            checks::check_stop_waits(instrument, terms, self.rules)
+                .inspect_err(|_| context.note_rejected_stop(instrument, terms, self.rules))?;
         }
         if let Some(stop_loss) = condition.stop_loss {
-            self.check_stop_loss(instrument, stop_loss, terms, None)?;
+            self.check_stop_loss(instrument, stop_loss, terms, None).inspect_err(|_| {
+                context.note_rejected_stop(instrument, &stop_loss.as_stop(terms), self.rules);
+            })?;
         }
         let participant = self.sessions.participant(session);
         let rests = ladder != LadderKind::Book

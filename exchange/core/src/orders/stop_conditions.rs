@@ -10,7 +10,7 @@ use crate::orders::stop_index::IndexedOrder;
 use crate::orders::trailed_prices::TrailStart;
 use crate::orders::{LadderKind, Order, accepts, checks};
 use book::Slot;
-use exchange_messages::event::{CancelReason, OrderView, RejectReason, Replaced};
+use exchange_messages::event::{CancelReason, OrderView, RejectReason, Replaced, Triggered};
 use exchange_messages::stops::{StopLoss, Trail, TrailedStop, Unnamed};
 use exchange_messages::terms::{OrderType, Phase, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use exchange_messages::{ClOrdId, ExchangeRules, Price, Qty};
@@ -49,6 +49,14 @@ impl StopCondition {
             }
             _ => limit,
         }
+    }
+
+    /// Whether a request names the same prices or distance as the order's own condition.
+    fn repeats(self, own: Self) -> bool {
+        let named = |Self { stop_loss, trail }| {
+            (stop_loss.map(|it| (it.stop_price, it.limit)), trail.map(|it| (it.ticks, it.basis_points)))
+        };
+        named(self) == named(own)
     }
 
     /// Whether an order with these terms can have this condition.
@@ -127,8 +135,10 @@ impl Exchange {
             if best.is_none() || { trail.tick } == Price(0) {
                 trail.tick = table.tick_at(last);
             }
+            // A bust can take away the only trade, after which an open order still has a price to follow.
+            let has_price = last != Price(0) || best.is_some() && self.rules.replaces_any_stop();
             let first =
-                trail.first_stop_price(terms.side, best.unwrap_or(last), &table).filter(|_| last != Price(0));
+                trail.first_stop_price(terms.side, best.unwrap_or(last), &table).filter(|_| has_price);
             terms.stop_price = first.ok_or(RejectReason::StopPriceRefused)?;
         }
         Ok(condition)
@@ -146,7 +156,8 @@ impl Exchange {
         let (own, order) = (self.condition_of(slot), self.indexed(slot));
         let kinds = |condition: StopCondition| (condition.stop_loss.is_some(), condition.trail.is_some());
         let is_waiting = self.stop_index.has(order.id);
-        if !requested.is_none() && (!is_waiting || kinds(requested) != kinds(own)) {
+        let may_be_named = is_waiting || self.rules.replaces_any_stop() && requested.repeats(own);
+        if !requested.is_none() && (!may_be_named || kinds(requested) != kinds(own)) {
             return Err(RejectReason::OrderMismatch);
         }
         if !is_waiting {
@@ -276,6 +287,9 @@ impl Exchange {
     ) {
         let stop = Terms { qty: order.leaves(), ..stop_loss.as_stop(order.terms()) };
         self.report_crossed(&stop, |_| order.participant, context);
+        if self.rules.triggers_stop_losses_in_place() {
+            return self.trigger_in_place(order, stop_loss, market, context);
+        }
         let is_at_market = checks::is_unpriced(&stop);
         let is_continuous =
             |exchange: &mut Self| exchange.instruments.existing(market.id).market.phase == Phase::Continuous;
@@ -314,6 +328,38 @@ impl Exchange {
             {
                 self.cancel_resting(slot, CancelReason::NoLiquidity, no_id, context);
             }
+        } else {
+            self.rest_order(&order, market);
+        }
+    }
+
+    /// Gives an order its second limit, or turns it into a triggered stop order, and executes it as one.
+    fn trigger_in_place(
+        &mut self,
+        mut order: Order,
+        stop_loss: StopLoss,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) {
+        let instrument = self.instruments.existing(market.id);
+        let is_continuous = instrument.market.phase == Phase::Continuous;
+        let mut terms = stop_loss.as_stop(order.terms());
+        order.limit = checks::worst_price(instrument, &terms);
+        // A buy has reserved funds at the highest of its prices, so none of these needs more.
+        let funded_at = match (checks::is_unpriced(&terms), terms.side) {
+            (true, Side::Buy) if is_continuous => Price(0),
+            (true, Side::Buy) => terms.stop_price,
+            _ => order.limit,
+        };
+        if !checks::is_unpriced(&terms) {
+            (terms.order_type, terms.stop_price) = (OrderType::Limit, Price(0));
+        }
+        order.view.terms = terms;
+        order.fund_at(funded_at, market, &mut self.ledger.accounts);
+        order.echo = self.echoes.replace_value(order.echo, &StopLoss { is_triggered: 1, ..stop_loss });
+        self.report_change(context, order.addressee(), order.subject(), &Triggered { order: order.view });
+        if is_continuous {
+            self.match_incoming(&mut order, market, Arrival::Replaced, context);
         } else {
             self.rest_order(&order, market);
         }

@@ -1,6 +1,6 @@
-//! A triggered stop-loss without a limit, which trades exactly as a plain stop does. Since rules version 10.
+//! A triggered stop-loss without a limit, which trades exactly as a plain stop does, under rules version 10 only.
 //!
-//! Released followers reject an order whose type changes, so in continuous trading the order stays a limit order,
+//! Followers of 0.6.0 reject an order whose type changes, so in continuous trading the order stays a limit order,
 //! priced at the last level that it needs. It must not join an auction that way: its limit would be displayed, could
 //! set the price, and could miss it. The order is cancelled instead, and a *successor* takes its place: a stop order
 //! that is triggered at once. The successor's ClOrdID names the order that it continues.

@@ -14,6 +14,7 @@ use collections::Registry;
 use exchange_messages::command::{CreateKey, RevokeKey, TrustSession};
 use exchange_messages::event::{RejectReason, SessionAssigned};
 use exchange_messages::keys::{ApiKey, KeyId, LogonToken, Scopes, TokenHash, Trusted};
+use exchange_messages::operators::AllKeys;
 use exchange_messages::{Command, CommandKind, ExchangeRules, ParticipantId};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,8 @@ const DAY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 pub(crate) struct Key {
     pub(crate) participant: ParticipantId,
     pub(crate) state: ApiKey,
+    /// The key with which this one was made. Unknown before rules version 11.
+    pub(crate) maker: Option<SessionId>,
 }
 
 /// All API keys, plus the hashes of the tokens that sessions present at logon.
@@ -103,6 +106,25 @@ impl Keys {
     pub(crate) fn revoke(&mut self, key: SessionId) -> Result<(), RejectReason> {
         self.keys.get_mut(place(key)).ok_or(RejectReason::OutOfRange)?.state.is_revoked = 1;
         Ok(())
+    }
+
+    /// The keys that `key` has made, directly or through others, in id order.
+    fn descendants(&self, key: SessionId) -> BTreeSet<SessionId> {
+        let mut found = BTreeSet::new();
+        // A key's id is higher than its maker's.
+        for (id, Key { maker, .. }) in self.iter().skip(place(key)) {
+            if maker.is_some_and(|maker| maker == key || found.contains(&maker)) {
+                found.insert(id);
+            }
+        }
+        found
+    }
+
+    /// Restores a key's maker from a snapshot. Returns `None` unless that is an earlier key of the same participant.
+    pub(crate) fn restore_maker(&mut self, key: SessionId, maker: SessionId) -> Option<()> {
+        let owner = self.get(maker).filter(|_| maker < key)?.participant;
+        self.keys.get_mut(place(key)).filter(|key| key.participant == owner)?.maker = Some(maker);
+        Some(())
     }
 
     pub(crate) fn add(&mut self, key: Key, orders: &mut SessionOrders) -> Result<SessionId, RejectReason> {
@@ -216,7 +238,7 @@ impl Exchange {
         let state = ApiKey { token, expires, scopes, is_revoked: 0 };
         let created = self.sessions.keys.check_new(&state, self.rules, context.timestamp).and_then(|()| {
             self.ledger.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
-            self.sessions.keys.add(Key { participant, state }, &mut self.session_orders)
+            self.sessions.keys.add(Key { participant, state, maker: None }, &mut self.session_orders)
         });
         match created {
             Ok(key) => self.sessions.announce_key(key, context.events),
@@ -224,10 +246,25 @@ impl Exchange {
         }
     }
 
-    pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
-        match self.sessions.keys.revoke(command.key) {
-            Ok(()) => self.sessions.announce_key(command.key, context.events),
-            Err(reason) => reject_command(CommandKind::RevokeKey, reason, context),
+    /// Revokes a key and those that it has made, since a thief could otherwise keep access with a key of their own.
+    pub(crate) fn revoke_key(
+        &mut self,
+        &RevokeKey { key, .. }: &RevokeKey,
+        context: &mut CommandContext<'_>,
+    ) {
+        let keys = &self.sessions.keys;
+        let Some(&Key { participant, .. }) = keys.get(key) else {
+            return reject_command(CommandKind::RevokeKey, RejectReason::OutOfRange, context);
+        };
+        let mut others = match context.attachments.value() {
+            Some(AllKeys(_)) if self.rules.revokes_descendant_keys() => keys.of(participant).collect(),
+            _ => keys.descendants(key),
+        };
+        others.retain(|other| *other != key && keys.get(*other).is_some_and(|it| it.state.is_revoked == 0));
+        // The named key comes last, because the audit trail reads the command's last event.
+        for key in others.into_iter().chain([key]) {
+            self.sessions.keys.revoke(key).expect("it was just found");
+            self.sessions.announce_key(key, context.events);
         }
     }
 

@@ -10,6 +10,7 @@ mod contracts;
 mod markets;
 mod read;
 mod rules_10;
+mod rules_11;
 mod rules_6;
 mod rules_7;
 mod rules_9;
@@ -52,7 +53,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
 /// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports, trailing stops, pending mass cancels
 /// - 14 (rules version 10): the limit on the age of orders, where trailing stops began, and contracts
-pub const SNAPSHOT_VERSION: u32 = 14;
+/// - 15 (rules version 11): the makers of API keys, and the general halt
+pub const SNAPSHOT_VERSION: u32 = 15;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";

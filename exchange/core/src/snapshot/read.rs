@@ -136,6 +136,9 @@ impl Exchange {
             exchange.read_rules_10(from)?;
             exchange.read_contracts(from)?;
         }
+        if head.version >= 15 {
+            exchange.read_rules_11(from)?;
+        }
         exchange.ledger.finish_restoring();
         exchange.scratch = Scratch::default();
         exchange.audit()?;

@@ -118,7 +118,7 @@ impl Exchange {
         let keys = &self.sessions.keys;
         write_section(
             to,
-            keys.iter().map(|(_, &Key { participant, state })| KeyRecord { participant, state }),
+            keys.iter().map(|(_, &Key { participant, state, .. })| KeyRecord { participant, state }),
         )?;
         write_section(to, keys.trusted.iter().map(|(&session, &token)| TokenRecord { session, token }))?;
         write_section(to, keys.logon_tokens().map(|(session, token)| TokenRecord { session, token }))
@@ -127,7 +127,11 @@ impl Exchange {
     pub(super) fn read_keys(&mut self, from: &mut dyn Read) -> Result<(), SectionError> {
         read_section(from, "keys", |KeyRecord { participant, state }| {
             self.ledger.accounts.participant(participant)?;
-            self.sessions.keys.add(Key { participant, state }, &mut self.session_orders).ok().map(|_| ())
+            self.sessions
+                .keys
+                .add(Key { participant, state, maker: None }, &mut self.session_orders)
+                .ok()
+                .map(|_| ())
         })?;
         read_section(from, "trusted sessions", |TokenRecord { session, token }| {
             self.sessions.get(session).filter(|_| token != TokenHash::NONE)?;

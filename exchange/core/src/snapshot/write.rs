@@ -34,8 +34,10 @@ impl Exchange {
     /// The version in which this state is written: the oldest that can hold all of it.
     #[must_use]
     pub fn snapshot_version(&self) -> u32 {
-        if self.rules.rejects_old_orders() {
+        if self.rules.has_general_halts() {
             SNAPSHOT_VERSION
+        } else if self.rules.rejects_old_orders() {
+            14
         } else if self.rules.remembers_mass_cancels() {
             13
         } else if self.rules.has_proposals() {
@@ -183,6 +185,9 @@ impl Exchange {
         if version >= 14 {
             self.write_rules_10(to)?;
             self.write_contracts(to)?;
+        }
+        if version >= 15 {
+            self.write_rules_11(to)?;
         }
         Ok(())
     }

@@ -31,6 +31,7 @@ mod rules_ledger;
 mod rules_levels;
 mod rules_orders;
 mod rules_prices;
+mod rules_restrictions;
 mod rules_slices;
 mod rules_status;
 mod rules_stop_conditions;

@@ -408,14 +408,27 @@ fn the_largest_order_at_the_largest_scale_is_rejected_without_an_overflow() {
 #[test]
 fn a_market_order_reserves_at_the_worst_level_that_it_needs() {
     let mut market = Market::new();
-    market.place(BEN, Buy, 5, 90);
+    market.place(BEN, Buy, 5, 80);
     market.place(BEN, Buy, 5, 60);
     market.venue.money(SAVINGS, Transfer::Withdrawal, FUNDS - 399 * CENT);
     let sell = with_terms(market.limit(ANNA, Sell, 10, 0), |terms| terms.order_type = OrderType::Market);
     assert_eq!(reason(&market.venue.send(&sell)), RejectReason::InsufficientFunds);
     market.venue.money(SAVINGS, Transfer::Deposit, CENT);
     assert_eq!(market.venue.send(&sell).len(), 5);
-    assert_eq!(market.venue.cash(SAVINGS), (150 * CENT, 0));
+    assert_eq!(market.venue.cash(SAVINGS), (100 * CENT, 0));
+}
+
+#[test]
+fn a_market_order_trades_within_a_quarter_of_the_cap() {
+    let mut market = Market::new();
+    market.trade(ANNA, BEN, 1, 60);
+    for price in [35, 34] {
+        market.place(BEN, Buy, 5, price);
+    }
+    let sell = with_terms(market.limit(ANNA, Sell, 10, 0), |terms| terms.order_type = OrderType::Market);
+    let events = lines(&market.venue.send(&sell));
+    assert!(events.iter().any(|event| event.starts_with("o5 filled 5 at 35")), "{events:?}");
+    assert_eq!(events.last().unwrap(), "o5 Cancelled: NoLiquidity");
 }
 
 #[test]

@@ -46,8 +46,7 @@ fn a_partial_fill_leaves_the_rest_protected() {
     assert_eq!(
         trade(&mut venue, 90),
         [
-            "a leaves the book",
-            "a triggered at 85",
+            "a triggered",
             "bid filled 10 at 85 (Maker)",
             "a filled 10 at 85 (Taker)",
             "a Cancelled: NoLiquidity"
@@ -60,7 +59,8 @@ fn a_partial_fill_leaves_the_rest_protected() {
 fn a_stop_loss_with_a_limit_rests_there_and_triggers_once() {
     let mut venue = trading_at_100();
     protect(&mut venue, &order(ALICE, "a", Side::Sell, 10, 120), 90, 95);
-    assert_eq!(trade(&mut venue, 90), ["a leaves the book", "a triggered at 95"]);
+    assert_eq!(trade(&mut venue, 90), ["a triggered"]);
+    assert_eq!(venue.depth(Side::Sell), [(95, 10, 0)]);
     assert!(trade(&mut venue, 85).is_empty());
     assert_eq!(venue.run(&cancel(ALICE, "x", "a", Side::Sell)), ["a Cancelled: Requested"]);
 }
@@ -76,7 +76,7 @@ fn the_last_price_must_lie_between_the_two_prices() {
     assert_eq!(venue.run(&replace(ALICE, "b", "a", Side::Sell, 10, 95)), ["b refused: StopPriceRefused"]);
     // A replace that does not mention the stop-loss keeps it.
     assert_eq!(venue.run(&replace(ALICE, "c", "a", Side::Sell, 10, 110)), ["c replaces a"]);
-    assert_eq!(trade(&mut venue, 90)[0], "c leaves the book");
+    assert_eq!(trade(&mut venue, 90)[0], "c triggered");
 }
 
 #[test]
@@ -96,7 +96,8 @@ fn a_replace_keeps_the_terms_that_it_does_not_name() {
     assert_eq!(change("c", 95), ["c replaces a"]);
     // This would cancel a day order.
     venue.go_through(&[Phase::Closed, Phase::PreOpen, Phase::Continuous]);
-    assert_eq!(trade(&mut venue, 95), ["c leaves the book", "c triggered at 85"]);
+    assert_eq!(trade(&mut venue, 95), ["c triggered"]);
+    assert_eq!(venue.depth(Side::Sell), [(85, 10, 0)]);
 }
 
 #[test]
@@ -181,7 +182,7 @@ fn one_trigger_causes_the_next() {
     protect(&mut venue, &order(ALICE, "a", Side::Sell, 10, 120), 90, 0);
     trail(&mut venue, "t", 4, 0);
     let events = trade(&mut venue, 90);
-    assert_eq!([&events[1], &events[4]], ["a triggered at 80", "t triggered"]);
+    assert_eq!([&events[0], &events[3]], ["a triggered", "t triggered"]);
 }
 
 #[test]
@@ -197,7 +198,7 @@ fn the_price_of_an_opening_auction_triggers_both_kinds() {
     venue.send(&order(CAROL, "s", Side::Sell, 10, 80));
     let events = venue.phase(Phase::Continuous);
     assert!(
-        ["a triggered at 90", "t triggered"].iter().all(|line| events.iter().any(|event| event == line)),
+        ["a triggered", "t triggered"].iter().all(|line| events.iter().any(|event| event == line)),
         "{events:?}"
     );
 }

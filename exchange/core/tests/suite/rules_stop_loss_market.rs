@@ -1,4 +1,4 @@
-//! Rules 10: a stop-loss without a limit trades exactly as a plain stop does, also in an auction.
+//! A stop-loss without a limit trades exactly as a plain stop does, also in an auction.
 
 use exchange_messages::auction::{Corridor, PriceControls};
 use exchange_messages::command::SetBands;
@@ -8,13 +8,14 @@ use exchange_messages::{Price, Qty};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use test_exchange::support::{
-    ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, for_account, funds, lines, order, venue_with,
-    with_terms,
+    ACME, ALICE, BOB, LIMITS, SAVINGS, TestVenue, VAULT, act, cancel, for_account, funds, lines, order,
+    replace, replace_with_terms, venue_under, with_terms,
 };
+use wire::Rules;
 
 /// A market at 100 with a corridor of 5%, in which Bob has plenty of everything. Alice has 10 shares and `money`.
-fn market(money: i128) -> TestVenue {
-    let mut venue = venue_with(|terms| {
+fn market(rules: Rules, money: i128) -> TestVenue {
+    let mut venue = venue_under(rules, LIMITS, |terms| {
         funds(terms);
         (terms.tick, terms.lot) = (Price(1), Qty(1));
     });
@@ -50,55 +51,83 @@ fn protect(venue: &mut TestVenue, side: Side, stop_price: i64, is_plain: bool) -
     }))
 }
 
-/// Returns the venue and the ClOrdID of the successor.
-fn crash() -> (TestVenue, String) {
-    let mut venue = market(1);
+/// Triggers Alice's stop-loss into an auction. Returns the venue, her order's id and the last events.
+fn crash(rules: Rules) -> (TestVenue, u64, Vec<String>) {
+    let mut venue = market(rules, 1);
     protect(&mut venue, Side::Sell, 97, false);
-    let successor = format!("~s{}", venue.log.last.seq);
-    [(1, 97), (20, 94), (100, 93)]
-        .into_iter()
-        .for_each(|(qty, price)| _ = bob(&mut venue, Side::Buy, qty, price));
+    let id = venue.log.last.seq.0;
+    for (qty, price) in [(1, 97), (20, 94), (100, 93)] {
+        bob(&mut venue, Side::Buy, qty, price);
+    }
     let events = bob(&mut venue, Side::Sell, 30, 90);
-    let ending = [
-        "a Cancelled: NoLiquidity".to_owned(),
-        format!("{successor} accepted"),
-        format!("{successor} triggered"),
-    ];
-    assert!(events.ends_with(&ending), "{events:?}");
-    (venue, successor)
+    (venue, id, events)
 }
 
 #[test]
 fn in_an_auction_it_is_a_market_order_and_is_not_displayed() {
-    let (mut venue, _) = crash();
-    assert_eq!(venue.depth(Side::Sell), [(90, 29, 0)]);
-    assert!(venue.phase(Phase::Continuous).contains(&"uncrossed: 39 at 93".to_owned()));
-    assert_eq!(venue.position(SAVINGS), 0);
+    for rules in [Rules(10), exchange::RULES] {
+        let (mut venue, ..) = crash(rules);
+        assert_eq!(venue.depth(Side::Sell), [(90, 29, 0)]);
+        assert!(venue.phase(Phase::Continuous).contains(&"uncrossed: 39 at 93".to_owned()));
+        assert_eq!(venue.position(SAVINGS), 0);
+        venue.audit();
+    }
+}
+
+#[test]
+fn it_triggers_in_one_event_keeps_its_id_and_can_be_reduced() {
+    let (mut venue, _, mut events) = crash(exchange::RULES);
+    events.retain(|event| event.starts_with("a "));
+    assert_eq!(events, ["a triggered"]);
+    let smaller = replace_with_terms(replace(ALICE, "b", "a", Side::Sell, 4, 0), |terms| {
+        terms.order_type = OrderType::Stop;
+    });
+    assert_eq!(venue.run(&smaller)[0], "b replaces a");
+    assert!(venue.phase(Phase::Continuous).iter().any(|event| event.starts_with("b filled 4 at")));
     venue.audit();
 }
 
 #[test]
-fn the_successor_can_be_cancelled() {
-    let (mut venue, successor) = crash();
+fn under_rules_10_a_successor_takes_its_place() {
+    let (mut venue, id, events) = crash(Rules(10));
+    let ending =
+        ["a Cancelled: NoLiquidity".to_owned(), format!("~s{id} accepted"), format!("~s{id} triggered")];
+    assert!(events.ends_with(&ending), "{events:?}");
     assert_eq!(
-        venue.run(&cancel(ALICE, "x", &successor, Side::Sell)),
-        [format!("{successor} Cancelled: Requested")]
+        venue.run(&cancel(ALICE, "x", &format!("~s{id}"), Side::Sell)),
+        [format!("~s{id} Cancelled: Requested")]
     );
     venue.audit();
 }
 
 #[test]
+fn under_the_default_corridor_a_stop_sells_after_a_gap_of_50_percent() {
+    for is_plain in [true, false] {
+        let mut venue = market(exchange::RULES, 1);
+        let bands = SetBands { instrument: ACME, reserved: [0; 4], bands: Bands::default(), act: act() };
+        venue.send_with(&bands, &PriceControls::FALLBACK);
+        protect(&mut venue, Side::Sell, 97, is_plain);
+        bob(&mut venue, Side::Buy, 100, 50);
+        let events = bob(&mut venue, Side::Sell, 1, 50);
+        assert!(!events.iter().any(|event| event.contains("filled")), "{events:?}");
+        venue.log.now = venue.log.now.saturating_add(wire::Nanos::from_millis(121_000));
+        venue.send(&wire::command::Tick {});
+        assert_eq!(venue.position(SAVINGS), 0);
+    }
+}
+
+#[test]
 fn it_gives_the_same_trades_as_a_plain_stop_in_the_same_market() {
-    let mut venue = market(1_000_000_000);
+    let mut venue = market(exchange::RULES, 1_000_000_000);
     protect(&mut venue, Side::Buy, 103, true);
     let (_, reserved) = venue.cash(SAVINGS);
     let (mut successors, mut short_of_money) = (0, 0);
-    for seed in 0..400 {
+    for (seed, rules) in (0..400).flat_map(|seed| [(seed, Rules(10)), (seed, exchange::RULES)]) {
         let [plain, protected] = [true, false].map(|is_plain| {
             let mut random = SmallRng::seed_from_u64(seed);
             let (side, worse) = if random.random() { (Side::Buy, 1) } else { (Side::Sell, -1) };
             // A buy may be unable to pay much more than its stop price.
-            let mut venue = market(reserved * random.random_range(100..106) / 100);
+            let mut venue = market(rules, reserved * random.random_range(100..106) / 100);
             assert_eq!(protect(&mut venue, side, 100 + 3 * worse, is_plain), ["a accepted"]);
             let mut events = Vec::new();
             for _ in 0..random.random_range(1..7) {

@@ -100,6 +100,7 @@ impl Logger {
             events: Some(dir.path().join("events")),
             events_epoch: events_epoch.clone(),
             state: state_of(events_epoch.clone(), Arc::clone(&last)),
+            last_request: Arc::default(),
             events_landmarks: Arc::default(),
             store: SnapshotStore::open(&dir.path().join("snapshots")).unwrap(),
             keep: 1,

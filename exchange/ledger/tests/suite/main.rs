@@ -58,7 +58,7 @@ impl Parties for Client {
     fn key(&self, _: SessionId) -> Option<ApiKey> {
         None
     }
-    fn add_key(&mut self, _: ParticipantId, _: ApiKey, _: u32, _: Nanos) -> Result<SessionId, RejectReason> {
+    fn add_key(&mut self, _: SessionId, _: ApiKey, _: u32, _: Nanos) -> Result<SessionId, RejectReason> {
         Err(RejectReason::NotPermitted)
     }
     fn revoke_key(&mut self, _: ParticipantId, _: SessionId) -> Result<(), RejectReason> {

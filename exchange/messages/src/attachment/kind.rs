@@ -211,6 +211,12 @@ pub enum AttachmentKind {
     ContractHoldings = 0xCF,
     /// The cluster's [`ClusterAttachmentKind::OpenCluster`].
     OpenCluster = ClusterAttachmentKind::OpenCluster as u8,
+    /// [`AllKeys`](crate::operators::AllKeys).
+    AllKeys = 0xD1,
+    /// [`Unchanged`](crate::operators::Unchanged).
+    Unchanged = 0xD2,
+    /// [`StopReached`](crate::attachment::StopReached).
+    StopReached = 0xD3,
 }
 
 impl From<AttachmentKind> for u8 {

@@ -78,6 +78,9 @@ attachments! {
     /// [limit](crate::command::SetMaxOrderAge) when it was sequenced. The value is always 1. Since rules
     /// version 10.
     TooOld(u8);
+    /// Marks the rejection of a stop that the last trade has already reached, which shares its reason with an invalid
+    /// stop price. The value is always 1. Since rules version 11.
+    StopReached(u8);
 }
 
 impl TooOld {

@@ -235,6 +235,8 @@ impl LedgerRights {
     /// The value dates of the participant's transfers count in balances and reports by value date. Since rules
     /// version 10.
     pub const VALUE_DATES: u8 = 8;
+    /// All rights.
+    pub const ALL: u8 = Self::CREDIT | Self::COORDINATE | Self::CUSTODY | Self::VALUE_DATES;
     /// The rights of rules version 6 with their names.
     pub const NAMED: [(&str, u8); 3] =
         [("credit", Self::CREDIT), ("coordinate", Self::COORDINATE), ("custody", Self::CUSTODY)];

@@ -107,6 +107,16 @@ pub struct Operation<'a> {
 }
 
 impl<'a> Operation<'a> {
+    /// Whether it is a transfer with the payment service's code.
+    #[must_use]
+    pub fn is_of_payments(&self) -> bool {
+        match self.action {
+            Action::Transfer(transfer) => PAYMENT_CODE == { transfer.code },
+            Action::Legs(body) => PAYMENT_CODE == { body.code },
+            _ => false,
+        }
+    }
+
     /// Creates an operation that is not linked to the next one, and has no result from the gateway's
     /// duplicate check yet.
     #[must_use]

@@ -12,7 +12,7 @@ pub use listing::{ListingError, MAX_DESCRIPTION_LEN, SYMBOL_RESERVED_FOR, descri
 use crate::attachment::{AttachmentKind, attachments};
 use crate::event::RejectReason;
 use crate::market::{Fees, WHOLE_VALUE};
-use crate::terms::Side;
+use crate::terms::{Bands, Side};
 use crate::{InstrumentId, Money, Price, Qty};
 use wire::Nanos;
 use wire::attachment::{Attachment, Attachments};
@@ -111,6 +111,26 @@ impl Contract {
         match side {
             Side::Buy => price,
             Side::Sell => Price(self.cap.0 - price.0),
+        }
+    }
+
+    /// Tightens the worst price of a market order to a quarter of the cap from the reference price, or before the
+    /// first trade from the `best` opposite price. An operator's collar replaces this bound. Since rules version 11.
+    #[must_use]
+    pub fn bound_market_order(
+        &self,
+        side: Side,
+        worst: Price,
+        bands: &Bands,
+        reference: Price,
+        best: Option<Price>,
+    ) -> Price {
+        let centre = if reference == Price(0) { best } else { Some(reference) };
+        let distance = self.cap.0 / 4;
+        match (centre.filter(|_| { bands.collar } == Price(0)), side) {
+            (None, _) => worst,
+            (Some(Price(centre)), Side::Buy) => worst.min(Price(centre + distance)),
+            (Some(Price(centre)), Side::Sell) => worst.max(Price(centre - distance)),
         }
     }
 

@@ -5,7 +5,7 @@
 //! the encoding. A new event or reason gets a value of its own instead.
 
 use super::{CancelReason, EventData, RejectReason, Triggered};
-use crate::attachment::{TooOld, UnfundedBuys};
+use crate::attachment::{StopReached, TooOld, UnfundedBuys};
 use crate::contracts::PositionShrank;
 use crate::market::FeeTier;
 use crate::operators::Debt;
@@ -20,6 +20,8 @@ pub enum Rejection {
     Stated(RejectReason),
     /// It waited too long before it was sequenced.
     TooOld,
+    /// The last trade has already reached its stop price.
+    StopReached,
 }
 
 impl Rejection {
@@ -27,7 +29,23 @@ impl Rejection {
     #[inline]
     #[must_use]
     pub fn of(reason: RejectReason, attached: Attachments<'_>) -> Self {
-        if attached.value::<TooOld>().is_some() { Self::TooOld } else { Self::Stated(reason) }
+        match (attached.value(), attached.value()) {
+            (Some(TooOld(_)), _) => Self::TooOld,
+            (_, Some(StopReached(_))) => Self::StopReached,
+            _ => Self::Stated(reason),
+        }
+    }
+
+    /// The explanation of a rejection whose stated reason would mislead.
+    #[must_use]
+    pub const fn own_text(self) -> Option<&'static str> {
+        match self {
+            Self::Stated(_) => None,
+            Self::TooOld => Some(TooOld::TEXT),
+            Self::StopReached => Some(
+                "stop reached: the last trade is at or beyond the stop price, so it would trigger at once",
+            ),
+        }
     }
 }
 

@@ -65,6 +65,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::KeepPhases).is_some() {
         f.write_str("; phases are kept")?;
     }
+    if attached.get(AttachmentKind::StopReached).is_some() {
+        f.write_str("; the stop is reached")?;
+    }
     if attached.get(AttachmentKind::TooOld).is_some() {
         f.write_str("; the request was too old")?;
     }

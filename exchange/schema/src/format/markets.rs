@@ -10,7 +10,7 @@ use exchange_messages::keys::TokenHash;
 use exchange_messages::market::{
     Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, PriceGrid, TickBand,
 };
-use exchange_messages::operators::{Balance, Debt, FirstFree, KeepHalts, UnlessDebt};
+use exchange_messages::operators::{AllKeys, Balance, Debt, FirstFree, KeepHalts, Unchanged, UnlessDebt};
 use exchange_messages::{AttachmentKind, Command, CurrencyId};
 use std::fmt;
 use wire::Attachments;
@@ -121,6 +121,8 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     attached.value().map_or(Ok(()), |FirstFree(_)| f.write_str("; or the next free number"))?;
     attached.value().map_or(Ok(()), |UnlessDebt(_)| f.write_str("; unless it leaves a debt"))?;
     attached.value().map_or(Ok(()), |KeepHalts(_)| f.write_str("; halts are kept"))?;
+    attached.value().map_or(Ok(()), |AllKeys(_)| f.write_str("; with all keys of its participant"))?;
+    attached.value().map_or(Ok(()), |Unchanged(bits)| write!(f, "; unchanged {bits:#x}"))?;
     for &Debt { of: Balance { account, currency, instrument }, amount } in Debt::all_of(attached) {
         match currency {
             CurrencyId(0) => write!(f, "; account {account} owes {amount} of instrument {instrument}")?,

@@ -167,6 +167,8 @@ fn every_id_of_a_compact_event_stays_used_after_the_engine_has_forgotten_it() {
 fn a_batch_is_accepted_exactly_if_the_lengths_that_clients_compute_fit() {
     let (mut harness, peer) = with_alice();
     let detailed = |at: usize| Operation {
+        // With this code, a date needs no right.
+        code: exchange_messages::batch::PAYMENT_CODE,
         value_date: Nanos(5),
         metadata: [b'x'; 500][..].into(),
         ..transfer(&at.to_string(), "alice", "21", 1)

@@ -4,7 +4,7 @@ use super::{Peer, order, reject, start};
 use crate::harness::Harness;
 use exchange_messages::terms::Side;
 use exchange_messages::{OrderId, Price};
-use sbe::GatewayMessage::{ExecutionReport, OrderCondition};
+use sbe::GatewayMessage::{ExecutionReport, OrderCondition, RequestRejected};
 use sbe::session::Logout;
 use sbe::stops::{ConditionalOrder, ConditionalReplace};
 
@@ -39,6 +39,12 @@ fn a_condition_comes_with_the_reports_in_both_protocols_and_a_trigger_is_one_rep
     let answers = peer.ask(&mut harness, &replace);
     assert!(
         matches!(&answers[..], [OrderCondition(new), _] if new.stop_loss_limit == Price(110)),
+        "{answers:?}"
+    );
+    let reached = ConditionalOrder::with_stop_loss("r", both.terms, Price(100));
+    let answers = peer.ask(&mut harness, &reached);
+    assert!(
+        matches!(answers.last(), Some(RequestRejected(it)) if it.text.starts_with(b"stop reached")),
         "{answers:?}"
     );
     let trailing = ConditionalOrder::trailing("t", both.terms, 4);

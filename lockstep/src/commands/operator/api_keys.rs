@@ -66,6 +66,10 @@ impl ToCommands for CreateKeyArgs {
 pub(crate) struct RevokeKeyArgs {
     /// The number of the key, as `create-key` has shown it.
     number: u32,
+    /// Revoke all keys of its participant. Use this for a leaked key that was in use before rules version 11, since
+    /// the keys that it made then are not known.
+    #[arg(long)]
+    all: bool,
 }
 
 impl ToCommands for RevokeKeyArgs {
@@ -76,7 +80,7 @@ impl ToCommands for RevokeKeyArgs {
             "the numbers of API keys begin at {}. Remove a key in a web node's file from that file",
             SessionId::FIRST_KEY
         );
-        Ok(vec![commands::revoke_key(key, act)])
+        Ok(vec![commands::revoke_key(key, self.all, act)])
     }
 }
 

@@ -6,6 +6,7 @@ use super::limits::RaiseLimitArgs;
 use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
 use exchange_messages::Command;
+use exchange_messages::operators::Unchanged;
 use exchange_schema::ExchangeAdminCommand;
 use std::io::Write;
 use wire::{Nanos, Rules};
@@ -46,8 +47,10 @@ pub(super) fn check(
         }
         if let Some(active) = client.active_rules().filter(|active| *active < needed) {
             let needed = needed.max(Rules::FLOOR);
+            let is_partial = commands.iter().any(|order| order.attachments().value::<Unchanged>().is_some());
+            let other = if is_partial { ", or name the overdraft or every right (see --help)" } else { "" };
             bail!(
-                "this needs rules {needed}, and the cluster runs rules {active}. Nothing was changed: run `lockstep rules {needed}` first"
+                "this needs rules {needed}, and the cluster runs rules {active}. Nothing was changed: run `lockstep rules {needed}` first{other}"
             );
         }
     }

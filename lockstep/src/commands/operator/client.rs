@@ -95,8 +95,11 @@ impl ExchangeClient for InstructionClient {
             }
         }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)?;
-        // A contract's symbol is known only from the log, and a script may use it in its next command.
-        if is_about_contract(Frame::read(&executed.frame)?.header().kind) {
+        // The next command of a script may read a contract's symbol, or the terms that it does not name, from the log.
+        let kind = Frame::read(&executed.frame)?.header().kind;
+        let has_terms =
+            [CommandKind::SetMarket, CommandKind::SetLead, CommandKind::SetLimits].map(|it| it as u8);
+        if is_about_contract(kind) || has_terms.contains(&kind) {
             self.wait_until_synced(&executed)?;
         }
         if let OperatorRequest::Command(command) = signed.instruction()?.request {

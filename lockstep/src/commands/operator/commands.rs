@@ -10,15 +10,16 @@ use super::market::{FeeTierArgs, MarketArgs};
 use super::open::OpenArgs;
 use super::void_hold::VoidHoldArgs;
 use super::{ClusterArgs, Identity, InstructionClient, checks, describe, parts, send_parts};
+use crate::commands::configuration::definitions;
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
-use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
+use exchange_config::{ExchangeConfiguration as _, FoundingCommand, PriceProtection};
 use exchange_control::commands;
 use exchange_messages::auction::PriceControls;
 use exchange_messages::command::{CancelFor, EndDay, ResetSession, SetBands, SetLead};
-use exchange_messages::terms::{Bands, InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification};
-use exchange_messages::{ClOrdId, InstrumentId, ParticipantId, Price, TradeId};
+use exchange_messages::terms::{InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification};
+use exchange_messages::{ClOrdId, InstrumentId, ParticipantId, TradeId};
 use node::Configuration;
 use std::io::Write;
 use wire::command::RulesVersion;
@@ -57,35 +58,34 @@ pub(crate) enum ExchangeCommand {
     Cancel(WithIdentity<CancelArgs>),
     /// Stops a participant (kill switch), allows it to trade again, or sets the state of its verification.
     Participant(WithIdentity<ParticipantArgs>),
-    /// Sets both the status of a ledger account and whether it may be overdrawn.
+    /// Sets the status of an account. Its orders are cancelled if it may no longer pay.
     Account(WithIdentity<AccountArgs>),
     /// Moves a ledger account to another cluster, and shows what remains in this one. Safe to repeat.
     MoveAccount(WithIdentity<MoveAccountArgs>),
     /// Releases a hold that a customer placed. Holds of services and money in transit cannot be
     /// voided.
     VoidHold(WithIdentity<VoidHoldArgs>),
-    /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not
-    /// named are revoked.
+    /// Gives a participant rights in the ledger, or takes them away.
     LedgerRights(WithIdentity<LedgerRightsArgs>),
     /// Creates an API key and shows its token. It works at once at every web node with a trusted session.
     CreateKey(WithIdentity<CreateKeyArgs>),
-    /// Revokes an API key permanently. Its open orders stay.
+    /// Revokes an API key permanently, with the keys that it has made. Open orders stay.
     RevokeKey(WithIdentity<RevokeKeyArgs>),
     /// Lets a web node's session act for all API keys.
     Trust(WithIdentity<TrustArgs>),
-    /// Shows the usage of the exchange's capacity limits. Given an account, applies its limits and
-    /// permissions from the configuration instead.
+    /// Shows the usage of the exchange's capacity limits. Given an account, applies the limits and
+    /// permissions that the configuration names instead.
     Limits(LimitsArgs),
     /// Raises a limit of the exchange while it runs. It cannot be lowered again.
     RaiseLimit(WithIdentity<RaiseLimitArgs>),
-    /// Sets an instrument's bands, collar, corridors, auction settings and lead market maker to those of the
-    /// configuration. The reference price stays.
+    /// Sets an instrument's bands, collar, corridors, auction settings and lead market maker, as far as
+    /// the configuration names them. The reference price stays.
     Bands(WithIdentity<BandsArgs>),
     /// Sets the reference price of an instrument, from which its collar and corridors are measured until the
     /// next trade.
     Reference(WithIdentity<ReferenceArgs>),
-    /// Sets an instrument's ticks, lot and fees to those of the configuration, or delists it. Open orders
-    /// keep their prices and fees.
+    /// Sets an instrument's ticks, lot and fees, as far as the configuration names them, or delists it. Open
+    /// orders keep their prices and fees.
     Market(WithIdentity<MarketArgs>),
     /// Lists, ends, settles or shows contracts, such as the questions of a prediction market (rules 10).
     #[command(subcommand)]
@@ -296,7 +296,7 @@ pub(crate) struct PhaseArgs {
     /// The phase.
     #[arg(value_enum)]
     phase: PhaseName,
-    /// Leave halted instruments halted. Without it, their halts are lifted.
+    /// Lift no halt. Without it, `--all` ends a halt of all instruments, but not those that were halted by name.
     #[arg(long)]
     keep_halts: bool,
     #[command(flatten)]
@@ -505,13 +505,13 @@ impl ToCommands for BandsArgs {
         configuration: &Configuration,
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        let &InstrumentTerms { instrument, bands, lead, .. } = instrument(configuration, &self.symbol)?;
-        // Send 0 to keep the current reference price, which trades have moved away from the configured one.
-        let bands = Bands { reference: Price(0), ..bands };
+        let terms = instrument(configuration, &self.symbol)?;
+        let PriceProtection { bands, controls, lead } =
+            configuration.venue().protection_over(terms, &definitions(configuration)?.0);
+        let instrument = terms.instrument;
         let bands = SetBands { instrument, reserved: [0; 4], bands, act };
-        let configured = configuration.venue().price_controls.get(&instrument).copied();
-        let controls = if self.no_corridors { Some(PriceControls::default()) } else { configured };
-        let controls = controls.as_ref().map(AttachmentBuffer::of).unwrap_or_default();
+        let controls =
+            AttachmentBuffer::of(&if self.no_corridors { PriceControls::default() } else { controls });
         Ok(vec![
             AdminCommand::of(&bands).with(controls.get()),
             AdminCommand::of(&SetLead { instrument, lead, act }),
@@ -597,17 +597,16 @@ impl ToCommands for DefineArgs {
             FoundingCommand::DropCopy(body) => session == Some(Some(body.session)),
             FoundingCommand::Money(_) | FoundingCommand::Shares(_) => false,
         };
-        configured_commands(configuration, act, "such entry", wanted)
+        configured_commands(configuration, act, wanted)
     }
 }
 
 /// Builds the operator commands that apply entries of the configuration file, such as an instrument or a
 /// session, to a running exchange. `wanted` selects among the founding commands, which would set up a new
-/// exchange from that file. If it selects none, the error says that the file lists no `what`.
-pub(super) fn configured_commands(
+/// exchange from that file.
+fn configured_commands(
     configuration: &Configuration,
     act: OperatorAction,
-    what: &str,
     wanted: impl Fn(&FoundingCommand) -> bool,
 ) -> anyhow::Result<Vec<AdminCommand>> {
     let founding = configuration.venue().founding_by(act);
@@ -619,7 +618,7 @@ pub(super) fn configured_commands(
         })
         .collect();
     if commands.is_empty() {
-        bail!("{} lists no {what}: write it there first, for all nodes", configuration.path.display());
+        bail!("{} lists no such entry: write it there first, for all nodes", configuration.path.display());
     }
     Ok(commands)
 }

@@ -124,6 +124,9 @@ impl ListArgs {
         if let Err(error) = listing.check(&self.description, client.monitor.now()) {
             bail!("--{error}");
         }
+        let terms = listing.terms(exchange_messages::InstrumentId(0));
+        exchange_config::check_listing(configuration, &terms, ("--cap", listing.cap))
+            .map_err(anyhow::Error::msg)?;
         let mut attached = AttachmentBuffer::default();
         attached.add_bytes(AttachmentKind::Description, self.description.as_bytes());
         let fees = Fees { maker: self.maker_fee_ppm, taker: self.taker_fee_ppm };

@@ -1,15 +1,16 @@
 //! `lockstep limits` shows the utilization of the exchange's capacity limits, and `lockstep raise-limit`
 //! raises one at run time.
 
-use super::commands::{ToCommands, WithIdentity, configured_commands};
+use super::commands::{ToCommands, WithIdentity};
 use super::{ClusterArgs, Identity, InstructionClient, name, why};
 use anyhow::{Context, bail, ensure};
 use cluster::status::Detail;
 use cluster::{AdminCommand, EngineMode, Role};
 use exchange::Limits;
-use exchange_config::{ExchangeConfiguration as _, FoundingCommand};
+use exchange_config::{ExchangeConfiguration as _, LimitsEntry, PermissionEntry};
 use exchange_control::commands;
-use exchange_messages::command::RaiseLimit;
+use exchange_messages::AccountId;
+use exchange_messages::command::{RaiseLimit, SetLimits, SetPermission};
 use exchange_messages::terms::EngineLimit;
 use launcher::stdout;
 use node::{Configuration, LimitUsage, Supplement};
@@ -149,17 +150,21 @@ impl ToCommands for AccountLimitsArgs {
         configuration: &Configuration,
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        let of_account = |founding: &FoundingCommand| match founding {
-            FoundingCommand::Limits(body) => body.account.0 == self.account,
-            FoundingCommand::Permission(body) => body.account.0 == self.account,
-            _ => false,
-        };
-        configured_commands(
-            configuration,
-            act,
-            &format!("limits or permissions of account {}", self.account),
-            of_account,
-        )
+        let (account, shown) = (AccountId(self.account), configuration.path.display());
+        let entry = configuration.venue().accounts.iter().find(|entry| entry.id == account);
+        let entry = entry.filter(|entry| !entry.limits.is_empty() || !entry.permissions.is_empty());
+        let entry = entry.with_context(|| {
+            format!("{shown} lists no limits or permissions of account {account}: write it there first, for all nodes")
+        })?;
+        let (log, _) = crate::commands::configuration::definitions(configuration)?;
+        let limits = entry.limits.iter().map(|&LimitsEntry { instrument, limits }| {
+            let limits = limits.over(log.limits_of(account, instrument));
+            AdminCommand::of(&SetLimits { account, instrument, limits, act })
+        });
+        let permissions = entry.permissions.iter().map(|&PermissionEntry { instrument, permission }| {
+            AdminCommand::of(&SetPermission { account, instrument, permission, reserved: [0; 7], act })
+        });
+        Ok(limits.chain(permissions).collect())
     }
 }
 

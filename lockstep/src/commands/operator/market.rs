@@ -1,26 +1,30 @@
 //! `lockstep market` and `fee-tier`: the terms of instruments that can change while orders rest.
 
 use super::commands::{ToCommands, instrument};
+use crate::commands::configuration::definitions;
 use cluster::AdminCommand;
-use exchange_config::ExchangeConfiguration as _;
+use exchange_config::{ExchangeConfiguration as _, ItchRange};
 use exchange_control::commands;
-use exchange_messages::ParticipantId;
-use exchange_messages::market::{Delisted, MAX_FEE_TIERS};
+use exchange_messages::market::{Delisted, Lot, MAX_FEE_TIERS};
+use exchange_messages::{AttachmentKind, ParticipantId};
 use node::Configuration;
 use wire::AttachmentBuffer;
 use wire::operators::OperatorAction;
+use zerocopy::IntoBytes;
 
 /// The arguments of `lockstep market`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct MarketArgs {
     /// The instrument's symbol.
     symbol: String,
-    /// Delist the instrument: cancel its orders and close it. Without this option, a delisted instrument is
-    /// relisted, and stays closed until its next phase.
+    /// Delist the instrument: cancel its orders and close it.
     #[arg(long)]
     delist: bool,
+    /// List a delisted instrument again. It stays closed until its next phase.
+    #[arg(long, conflicts_with = "delist")]
+    relist: bool,
     /// Set only the minimum order value; 0 removes the minimum.
-    #[arg(long, value_name = "AMOUNT", conflicts_with = "delist")]
+    #[arg(long, value_name = "AMOUNT", conflicts_with_all = ["delist", "relist"])]
     minimum_value: Option<String>,
 }
 
@@ -32,16 +36,21 @@ impl ToCommands for MarketArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let terms = instrument(configuration, &self.symbol)?;
         let mut attached = AttachmentBuffer::default();
-        if self.delist {
-            attached.add(&Delisted(1));
+        if self.delist || self.relist {
+            attached.add(&Delisted(self.delist.into()));
         } else if let Some(text) = &self.minimum_value {
             let currency =
                 configuration.venue().currencies.iter().find(|entry| entry.id == { terms.currency });
             let decimals = currency.map_or(terms.value_decimals(), |entry| entry.decimals);
             attached.add(&commands::minimum_value("--minimum-value", text, decimals)?);
         } else {
-            configuration.venue().market_terms(terms).write(&mut attached);
-            attached.replace(&Delisted(0));
+            let market = configuration.venue().market_over(terms, &definitions(configuration)?.0)?;
+            if let Some(range) = ItchRange::of(configuration, terms) {
+                range.check_ticks(market.ticks()).map_err(anyhow::Error::msg)?;
+            }
+            attached.add_bytes(AttachmentKind::TickTable, market.ticks().as_bytes());
+            attached.add_bytes(AttachmentKind::FeeSchedule, market.fee_tiers().as_bytes());
+            attached.add(&Lot(market.lot));
         }
         Ok(vec![commands::set_market(terms.instrument, &attached, act)])
     }

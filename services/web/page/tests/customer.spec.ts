@@ -95,7 +95,7 @@ test('a cheap coin is readable and sold to its last digit, and every key and the
   const { nodes: [{ api, admin: operatorsPage }], keys, admin } = exchange;
   await admin('trust', {});
   for (const [code, decimals] of [['USD', 12], ['SHIB', 1]]) await admin('assets', { code, decimals });
-  await admin('instruments', { symbol: 'SHIB-USD', base: 'SHIB', quote: 'USD', tick: '0.00000001', lot: '0.1', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
+  await admin('instruments', { symbol: 'SHIB-USD', base: 'SHIB', quote: 'USD', corridor: '0', tick: '0.00000001', lot: '0.1', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
   const create = async (account: string, holdings: string[][]) => {
     const { secret } = await admin('participants', { account, verification: 'verified', scopes: ['read', 'trade', 'keys'] });
     for (const [asset, amount] of holdings) await admin('movements', { type: 'deposit', account, asset, amount, id: `${account}-${asset}` });

@@ -28,7 +28,8 @@ interface WebNode {
 
 /** Sends a request that must succeed. */
 export async function call(url: string, token: string, body?: object): Promise<any> {
-  const response = await fetch(url, { method: body ? 'POST' : 'GET', headers: { authorization: `Bearer ${token}` }, body: body && JSON.stringify(body) });
+  const headers = { authorization: `Bearer ${token}`, ...(body && url.endsWith('/v1/order') && { 'idempotency-key': crypto.randomUUID() }) };
+  const response = await fetch(url, { method: body ? 'POST' : 'GET', headers, body: body && JSON.stringify(body) });
   const text = await response.text();
   if (!response.ok) throw new Error(`${url}: ${response.status} ${text}`);
   return JSON.parse(text);
@@ -83,6 +84,10 @@ export const test = base.extend<{ exchange: Exchange }>({
       api = "${api}"
       admin = "${admin}"
       keys = "web-2.api-keys"
+      [calendar]
+      by_hand = true
+      [customers]
+      self_trade = "allow"
       [web]
       payments = { url = "http://${payments}", token = "payments.token" }
       [operators]
@@ -136,7 +141,7 @@ export const test = base.extend<{ exchange: Exchange }>({
 export async function openMarket({ admin }: Exchange, accounts: string[], scopes = ['read', 'trade', 'keys']): Promise<string[]> {
   await admin('trust', {});
   for (const code of ['USD', 'BTC']) await admin('assets', { code, decimals: 8 });
-  await admin('instruments', { symbol: 'BTC-USD', base: 'BTC', quote: 'USD', tick: '0.01', lot: '0.0001', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
+  await admin('instruments', { symbol: 'BTC-USD', base: 'BTC', quote: 'USD', tick: '0.01', lot: '0.0001', corridor: '0', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
   const tokens = [];
   for (const [at, account] of accounts.entries()) {
     tokens.push((await admin('participants', { account, verification: 'verified', scopes })).secret);

@@ -104,6 +104,8 @@ impl Action for ListContract {
             invalid(field, format!("{field} {}", error.problem))
         })?;
         let (terms, mut attached) = (command.terms(InstrumentId(0)), AttachmentBuffer::default());
+        exchange_config::check_listing(&context.admin.app.configuration, &terms, ("cap", command.cap))
+            .map_err(|reason| invalid("symbol", reason))?;
         attached.add_bytes(AttachmentKind::Description, self.description.as_bytes());
         attach_minimum(self.minimum_value.as_deref(), &terms, context, &mut attached)?;
         self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;

@@ -22,8 +22,8 @@ choice!(
 );
 
 requests! {
-    /// Replaces one customer's terms, or the defaults for all customers. Omitted quotas revert to their
-    /// defaults.
+    /// Changes one customer's terms, or the defaults for all customers. What is omitted stays, and a quota of 0
+    /// reverts to its default.
     pub(super) struct ChangeTerms {
         /// The customer's participant number. Omit it to set the defaults.
         participant: Option<u32>,
@@ -37,11 +37,12 @@ requests! {
         holds: Option<u32>,
         /// The maximum number of valid API keys, checked when the customer creates one.
         keys: Option<u32>,
-        /// The default self-trade prevention mode. If it is omitted, it stays as it is.
+        /// The default self-trade prevention mode.
         self_trade: Option<CustomerSelfTrade>,
     }
 
-    /// Sets the risk limits of customers' accounts that have none of their own. With `position`, `dayVolume` or `openOrders`, only a
+    /// Sets the risk limits of customers' accounts that have none of their own. An omitted limit stays, and 0 removes
+    /// one. With `position`, `dayVolume` or `openOrders`, only a
     /// customer's first account trades without limits of its own.
     pub(super) struct ChangeCustomerLimits {
         /// The instrument. Without it only `openOrders` can be set, for each instrument without such limits.
@@ -106,12 +107,15 @@ impl Action for ChangeTerms {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let participant =
             self.participant.map(|number| context.participant(number)).transpose()?.unwrap_or_default();
-        let [accounts, holdings, open_orders, holds, keys] =
-            [self.accounts, self.holdings, self.open_orders, self.holds, self.keys]
-                .map(Option::unwrap_or_default);
         let before = context.state.directory.rules_7.terms_set_for(participant);
-        let self_trade = self.self_trade.map_or(before.self_trade, Into::into);
-        let terms = CustomerTerms { accounts, holdings, open_orders, holds, keys, self_trade };
+        let terms = CustomerTerms {
+            accounts: self.accounts.unwrap_or(before.accounts),
+            holdings: self.holdings.unwrap_or(before.holdings),
+            open_orders: self.open_orders.unwrap_or(before.open_orders),
+            holds: self.holds.unwrap_or(before.holds),
+            keys: self.keys.unwrap_or(before.keys),
+            self_trade: self.self_trade.map_or(before.self_trade, Into::into),
+        };
         Ok(AdminCommand::of(&SetCustomerTerms { participant, terms, act: context.attribution }))
     }
 }
@@ -124,7 +128,7 @@ impl Action for ChangeCustomerLimits {
         let account = String::new();
         let given =
             ChangeLimits { account, symbol, order_quantity, order_value, position, day_volume, open_orders };
-        let (instrument, limits) = given.limits(context)?;
+        let (instrument, limits) = given.limits(&[CUSTOMERS], context)?;
         Ok(AdminCommand::of(&SetCustomerLimits { instrument, limits, act: context.attribution }))
     }
 }

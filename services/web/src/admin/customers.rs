@@ -3,15 +3,16 @@
 use super::actions::{Action, Context, choice, invalid, quantity, requests, text, units};
 use crate::api::fields::Fields;
 use crate::api::{Problem, keys};
+use crate::directory::CUSTOMERS;
 use cluster::AdminCommand;
-use exchange_config::ExchangeConfiguration as _;
+use exchange_config::{ExchangeConfiguration as _, NamedLimits};
 use exchange_control::commands;
 use exchange_messages::command::{CreateCustomer, OpenAccountFor, SetLimits, SetPermission, SetSession};
-use exchange_messages::customers::{FixVersion, SessionLogin};
+use exchange_messages::customers::{FIRST_CREATED, FixVersion, SessionLogin};
 use exchange_messages::keys::{Scopes, TokenHash};
 use exchange_messages::strings::AddString;
 use exchange_messages::terms::RiskLimits;
-use exchange_messages::{AccountName, CompId, InstrumentId, Money, ParticipantName, Qty, terms};
+use exchange_messages::{AccountId, AccountName, CompId, InstrumentId, Money, ParticipantName, terms};
 use serde_json::Value;
 use wire::{AttachmentBuffer, Nanos, SessionId};
 
@@ -83,7 +84,7 @@ requests! {
         account: String,
     }
 
-    /// Sets what an account may do with its money. Its open orders stay.
+    /// Sets what an account may do with its money. Its open orders are cancelled if it may no longer pay.
     pub(super) struct ChangeStatus {
         /// The account's name or number.
         account: String,
@@ -93,7 +94,7 @@ requests! {
         overdraft: Option<bool>,
     }
 
-    /// Replaces an account's risk limits in one instrument. An omitted limit means unlimited. Accounts that
+    /// Changes an account's risk limits in one instrument. An omitted limit stays, and 0 removes one. Accounts that
     /// the owner opens afterwards cannot trade until they have limits too.
     pub(super) struct ChangeLimits {
         /// The account's name or number.
@@ -133,10 +134,13 @@ requests! {
         expire_time: Option<Value>,
     }
 
-    /// Revokes an API key for good. Its open orders stay.
+    /// Revokes an API key for good, with the keys that it has made. Open orders stay.
     pub(super) struct RemoveKey {
         /// The key's id.
         key: String,
+        /// True revokes all keys of its participant. Use this for a leaked key that was in use before rules version 11,
+        /// since the keys that it made then are not known.
+        all: Option<bool>,
     }
 
     /// Creates a session for FIX and the binary protocol, and returns its password in `secret`. If the
@@ -256,16 +260,22 @@ impl Action for ChangeStatus {
 }
 
 impl ChangeLimits {
-    /// The instrument, and the limits in its units.
-    pub(super) fn limits(&self, context: &Context<'_>) -> Result<(InstrumentId, RiskLimits), Problem> {
+    /// The instrument, and the limits in its units. The omitted ones are those in force: the first that one of
+    /// `accounts` has for the instrument or for all.
+    pub(super) fn limits(
+        &self,
+        accounts: &[AccountId],
+        context: &Context<'_>,
+    ) -> Result<(InstrumentId, RiskLimits), Problem> {
         let terms = self.symbol.as_deref().map(|symbol| context.instrument(symbol)).transpose()?;
         terms.iter().try_for_each(|terms| commands::require_checks("symbol", "limits", terms))?;
         let needs_symbol =
             |field| invalid(field, format!("{field} needs a symbol, since instruments have different units"));
         let qty = |field, given: &Option<String>| {
-            given.as_deref().map_or(Ok(Qty(0)), |given| {
+            let parse = |given: &str| {
                 quantity(field, given, &terms.ok_or_else(|| needs_symbol(field))?).map_err(Problem::from)
-            })
+            };
+            given.as_deref().map(parse).transpose()
         };
         let value = |given: &str| {
             let terms = terms.ok_or_else(|| needs_symbol("orderValue"))?;
@@ -273,15 +283,20 @@ impl ChangeLimits {
                 .map(Money)
                 .map_err(Problem::from)
         };
-        let limits = RiskLimits {
+        let named = NamedLimits {
             order_qty: qty("orderQuantity", &self.order_quantity)?,
-            order_value: self.order_value.as_deref().map_or(Ok(Money(0)), value)?,
+            order_value: self.order_value.as_deref().map(value).transpose()?,
             position: qty("position", &self.position)?,
             day_volume: qty("dayVolume", &self.day_volume)?,
-            open_orders: self.open_orders.unwrap_or(0),
-            reserved: [0; 4],
+            open_orders: self.open_orders,
         };
-        Ok((terms.map_or(InstrumentId::ALL, |terms| terms.instrument), limits))
+        let instrument = terms.map_or(InstrumentId::ALL, |terms| terms.instrument);
+        let before = accounts
+            .iter()
+            .flat_map(|&account| [(account, instrument), (account, InstrumentId::ALL)])
+            .filter_map(|key| Some(context.state.directory.rights.get(&key)?.limits))
+            .find(|limits| *limits != RiskLimits::default());
+        Ok((instrument, named.over(before)))
     }
 }
 
@@ -289,7 +304,14 @@ impl Action for ChangeLimits {
     const PATH: &str = "/admin/v1/accounts/limits";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let ((instrument, limits), account) = (self.limits(context)?, context.account(&self.account)?);
+        let account = context.account(&self.account)?;
+        let is_customer = context
+            .state
+            .wallet
+            .owner_of(&context.state.ledger, account)
+            .is_some_and(|owner| owner.0 >= FIRST_CREATED);
+        let (instrument, limits) =
+            self.limits(&[account, if is_customer { CUSTOMERS } else { account }], context)?;
         Ok(AdminCommand::of(&SetLimits { account, instrument, limits, act: context.attribution }))
     }
 }
@@ -335,7 +357,7 @@ impl Action for RemoveKey {
         let key = key.ok_or_else(|| {
             invalid("key", "there is no such key. One in a web node's file is removed from that file")
         })?;
-        Ok(commands::revoke_key(key, context.attribution))
+        Ok(commands::revoke_key(key, self.all == Some(true), context.attribution))
     }
 }
 

@@ -5,7 +5,7 @@ use crate::api::Problem;
 use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
 use cluster::AdminCommand;
 use decimals::decimal::decimals_of;
-use exchange_config::ExchangeConfiguration as _;
+use exchange_config::{ExchangeConfiguration as _, ItchRange, check_listing};
 use exchange_control::commands;
 use exchange_messages::auction::{Corridor, PriceControls};
 use exchange_messages::command::{DefineCurrency, DefineInstrument, SetBands};
@@ -23,8 +23,6 @@ const MAX_DECIMALS: (u8, u8) = (18, 12);
 /// A trade's value has as many decimals as price and quantity together. The quote asset may have at most this
 /// many decimals more than that.
 const MAX_SURPLUS_DECIMALS: u8 = 12;
-/// The length of the volatility auction that starts when a price leaves the corridor.
-const INTERRUPTION_MS: u32 = 120_000;
 
 choice!(
     /// A trading phase. `openingAuction` collects orders, which `continuous` then matches at one price.
@@ -41,7 +39,8 @@ requests! {
         decimals: u8,
     }
 
-    /// Lists an instrument whose orders are pre-funded and whose trades settle immediately.
+    /// Lists an instrument whose orders are pre-funded and whose trades settle immediately. If a publisher sends ITCH,
+    /// its upper price band is the highest price that the feed can show.
     pub(super) struct ListInstrument {
         /// Its symbol, of up to 16 characters.
         symbol: String,
@@ -68,7 +67,7 @@ requests! {
         /// The price collar: orders priced further than this from the reference price are rejected.
         collar: Option<String>,
         /// The maximum move from the last price, in percent. A trade beyond it starts a two-minute auction
-        /// instead.
+        /// instead. Default: 10, unless there is a collar. "0" for none.
         corridor: Option<String>,
         /// The initial trading phase. Default: the calendar's phase, or `continuous`.
         phase: Option<NewPhase>,
@@ -96,7 +95,8 @@ requests! {
         symbol: Option<String>,
         /// The new phase.
         phase: NewPhase,
-        /// If true, halted instruments stay halted when all instruments change their phase.
+        /// If true, no halt is lifted. Otherwise a change of all instruments ends a halt of all, but not those of single
+        /// instruments.
         keep_halts: Option<bool>,
     }
 
@@ -275,6 +275,10 @@ impl Action for ListInstrument {
         };
         (terms.bands.reference, terms.bands.collar) =
             (optional("referencePrice", &self.reference_price)?, optional("collar", &self.collar)?);
+        terms.bands.high =
+            ItchRange::of(configuration, &terms).map_or(Price(0), |range| range.highest_price());
+        check_listing(configuration, &terms, ("high", terms.bands.high))
+            .map_err(|reason| invalid("symbol", reason))?;
         let scheduled = configuration
             .venue()
             .calendar
@@ -296,13 +300,13 @@ impl Action for ListInstrument {
             }
             attached.add(&BaseAsset(base));
         }
-        if let Some(percent) = &self.corridor {
-            let dynamic_corridor = Corridor(units("corridor", percent.trim_end_matches('%'), 2)?);
-            let controls = PriceControls {
-                dynamic_corridor,
-                interruption_ms: INTERRUPTION_MS,
-                ..PriceControls::default()
-            };
+        let dynamic_corridor = match self.corridor.as_deref() {
+            None if { terms.bands.collar } == Price(0) => PriceControls::FALLBACK.dynamic_corridor,
+            None | Some("none") => Corridor(0),
+            Some(percent) => Corridor(units("corridor", percent.trim_end_matches('%'), 2)?),
+        };
+        if dynamic_corridor != Corridor(0) {
+            let controls = PriceControls { dynamic_corridor, ..PriceControls::FALLBACK };
             attached.add(
                 &Some(controls)
                     .filter(PriceControls::is_valid)
@@ -329,6 +333,9 @@ impl Action for ChangeInstrument {
             };
             let bands = bands.iter().map(band).collect::<Result<Vec<_>, Problem>>()?;
             MarketTerms::of(&terms).set_ticks(&bands).map_err(|error| invalid("ticks", error.to_string()))?;
+            if let Some(range) = ItchRange::of(&context.admin.app.configuration, &terms) {
+                range.check_ticks(&bands).map_err(|reason| invalid("ticks", reason))?;
+            }
             attached.add_bytes(AttachmentKind::TickTable, bands.as_bytes());
         }
         if let Some(lot) = &self.lot {
@@ -372,6 +379,12 @@ impl Action for SetPriceBands {
         let (low, high) = (price("low", &self.low, &terms)?, price("high", &self.high, &terms)?);
         if high != Price(0) && low > high {
             return Err(invalid("low", "low must not be above high"));
+        }
+        // A contract's cap limits its prices.
+        if let Some(range) = ItchRange::of(&context.admin.app.configuration, &terms)
+            && !{ terms.instrument }.is_contract()
+        {
+            range.check_price("high", high).map_err(|reason| invalid("high", reason))?;
         }
         // A reference price of 0 keeps the current one.
         let bands =

@@ -40,7 +40,8 @@ pub(crate) struct Fields(Object);
 impl Fields {
     /// Parses the query string of a URL.
     pub(crate) fn of_query(query: Option<&str>) -> Result<Self, Problem> {
-        Self::of_query_where(query, |_| true)
+        // The guard has read this one.
+        Self::of_query_where(query, |name| name != super::consistency::PARAMETER)
     }
 
     /// Parses only those parameters of a query string whose names are wanted.

@@ -374,7 +374,9 @@ impl FromRequestParts<RouteState> for Trader {
         let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
         let trader = Self::authenticate(&state.app, token)?;
         state.permission.check(trader)?;
-        if parts.method != Method::GET {
+        if parts.method == Method::GET {
+            Box::pin(super::consistency::wait(&state.app, trader, parts.uri.query())).await?;
+        } else {
             trader.require_trusted_node(&state.app).await?;
         }
         Ok(Self { first_attempt: trading_day::of_first_attempt(&parts.headers)?, ..trader })

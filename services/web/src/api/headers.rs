@@ -1,10 +1,11 @@
-//! Describes in the OpenAPI document the headers that middleware handles, and that no handler therefore
-//! declares.
+//! Describes in the OpenAPI document the headers and parameters that middleware handles, and that no handler
+//! therefore declares.
 
 use serde_json::{Value, json};
 
 /// Adds the headers of the trading day, the bookmark and the request id to an operation.
 pub(super) fn describe(path: &str, operation: &mut Value) {
+    describe_consistency(operation);
     let has_parameter = |names: &[&str]| {
         let mut parameters = operation["parameters"].as_array().into_iter().flatten();
         parameters.any(|parameter| names.iter().any(|name| parameter["name"] == *name))
@@ -39,16 +40,39 @@ pub(super) fn describe(path: &str, operation: &mut Value) {
     }
 }
 
+/// Adds the parameter with which a read of the wallet opts out of consistency. Other private reads accept it too, but
+/// declaring it there would change the signatures of generated clients.
+fn describe_consistency(operation: &mut Value) {
+    let Some(parameters) = operation.get_mut("parameters").and_then(Value::as_array_mut) else { return };
+    let Some(at) = parameters.iter().position(|parameter| parameter["name"] == "min_seq") else { return };
+    let about = "`false` allows a read that lacks the latest writes at other nodes. It saves a round trip to the loggers";
+    let (name, schema) = (super::consistency::PARAMETER, json!({ "type": "boolean" }));
+    parameters.insert(
+        at + 1,
+        json!({ "name": name, "in": "query", "description": about, "required": false, "schema": schema }),
+    );
+}
+
 /// Adds an optional request header, and the 409 response that it can cause.
 fn add_parameter(operation: &mut Value, name: &str, pattern: &str, description: &str, conflict: &str) {
     let schema = json!({ "type": "string", "pattern": pattern });
-    let parameter = json!({ "name": name, "in": "header", "description": description, "schema": schema });
+    push_parameter(
+        operation,
+        json!({ "name": name, "in": "header", "description": description, "schema": schema }),
+    );
+    add_response(operation, "400", "malformed");
+    add_response(operation, "409", conflict);
+}
+
+fn push_parameter(operation: &mut Value, parameter: Value) {
     operation["parameters"] =
         operation["parameters"].as_array().into_iter().flatten().cloned().chain([parameter]).collect();
-    for (status, description) in [("400", "malformed"), ("409", conflict)] {
-        if operation["responses"].get(status).is_none() {
-            let content = json!({ "application/problem+json": { "schema": { "$ref": "#/components/schemas/Problem" } } });
-            operation["responses"][status] = json!({ "description": description, "content": content });
-        }
+}
+
+fn add_response(operation: &mut Value, status: &str, description: &str) {
+    if operation["responses"].get(status).is_none() {
+        let content =
+            json!({ "application/problem+json": { "schema": { "$ref": "#/components/schemas/Problem" } } });
+        operation["responses"][status] = json!({ "description": description, "content": content });
     }
 }

@@ -9,6 +9,7 @@ mod attributes;
 mod batch_parsers;
 pub(crate) mod bodies;
 mod bookmark;
+pub(crate) mod consistency;
 mod contract_orders;
 pub(crate) mod csv;
 mod demo;
@@ -247,6 +248,11 @@ impl Cursor {
 /// accounts.
 pub(crate) fn includes_all(fields: &mut Fields) -> Result<bool, Problem> {
     Ok(fields.word("include", &[("all", ())])?.is_some())
+}
+
+/// Whether postings cover the deposits, withdrawals and trades of numbered accounts, which `include=transfers` rules out.
+pub(crate) fn includes_all_postings(fields: &mut Fields) -> Result<bool, Problem> {
+    Ok(fields.word("include", &[("all", true), ("transfers", false)])? != Some(false))
 }
 
 /// The response for a failed history read: 410 if retention has removed the data, otherwise 503.

@@ -12,7 +12,7 @@ use exchange::InstrumentChecks;
 use exchange_messages::event::RejectReason;
 use exchange_messages::market::MarketTerms;
 use exchange_messages::terms::{Checks, MAX_PRICE, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
-use exchange_messages::{AccountId, Money, ParticipantId, Price, Qty};
+use exchange_messages::{AccountId, ExchangeRules, Money, ParticipantId, Price, Qty};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -79,7 +79,15 @@ pub(super) fn of(
         return Err(refusals::of_reached_stop(state, terms)
             .unwrap_or_else(|| rejected(RejectReason::StopPriceRefused)));
     }
-    let limit = instrument.limit(terms);
+    let mut limit = instrument.limit(terms);
+    if let Some(listed) = contract
+        && terms.order_type == OrderType::Market
+        && state.rules.bounds_market_orders_in_contracts()
+    {
+        let best = state.market.books().levels(id, terms.side.opposite()).next().map(|level| level.price);
+        let bands = &instrument.terms.bands;
+        limit = listed.contract.bound_market_order(terms.side, limit, bands, instrument.reference, best);
+    }
     let fills = estimate(state, instrument, terms, limit);
     if terms.post_only == PostOnly::Yes && fills.qty > 0 {
         return Err(rejected(RejectReason::WouldTake));

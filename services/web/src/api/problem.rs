@@ -58,6 +58,8 @@ pub(crate) enum Code {
     ExchangeUnreachable,
     /// The exchange takes no new orders at the moment.
     ExchangeBusy,
+    /// The order waited too long in the exchange, and did not execute. Check its price before you send it again.
+    OrderTooOld,
     /// The request timed out, and may or may not have been executed.
     OutcomeUnknown,
     /// The web node cannot read its history.

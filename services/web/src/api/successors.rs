@@ -1,5 +1,5 @@
-//! An order whose stop-loss triggers into an auction is cancelled, and a [successor](ClOrdId::of_successor) takes its
-//! place. A client that polls the first order must not conclude that nothing will be sold, so requests about that
+//! Under rules version 10, an order whose stop-loss triggers into an auction is cancelled, and a
+//! [successor](ClOrdId::of_successor) takes its place. A client that polls the first order must not conclude that nothing will be sold, so requests about that
 //! order follow the link.
 
 use super::guard::Trader;

@@ -4,9 +4,11 @@
 //! response is built from the gateway's report if possible, because the report arrives before the events
 //! reach this node's state.
 //!
-//! An order is placed at most once per idempotency key and trading day, because the key becomes its ClOrdID.
+//! An order is placed at most once per idempotency key, because the key becomes its ClOrdID.
 //! This node's state may lag, so the local check alone is not enough. If the engine rejects the ClOrdID as a
-//! duplicate, the handler waits for the original request's events and responds with that order.
+//! duplicate, the handler waits for the original request's events and responds with that order. The engine forgets
+//! the keys at the end of the day, and this node 24 hours later. So a new order says how far this node had come when it
+//! checked the key, and the engine rejects it if a day has ended since.
 
 use super::entry::{self, Changes, RequestedOrder};
 use super::fields::{Fields, whole};
@@ -126,7 +128,7 @@ impl Target {
         trading_day::check(app, trader).await?;
         found.ok_or_else(|| {
             let detail = format!(
-                "this key has no open order with the clientOrderId {:?}, and had none today",
+                "this key has no open order with the clientOrderId {:?}, and has had none lately",
                 key.text
             );
             Problem::not_found(Code::UnknownOrder, detail)
@@ -162,7 +164,7 @@ async fn place_order(
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
     let session = if is_dry_run { trader.session } else { owner_of_new_orders(app, trader).await? };
-    let (request, requested, mut known) = {
+    let (mut request, requested, mut known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.venue().self_trade.get(&owner).copied());
@@ -193,24 +195,42 @@ async fn place_order(
         let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, order, decimals, json };
         (request, requested, Box::new(known))
     };
+    let key = key.ok_or_else(|| {
+        let detail =
+            "give the order a clientOrderId or an Idempotency-Key, so that a retry cannot place it again";
+        Problem::field("clientOrderId", detail).coded(Code::MissingField)
+    })?;
     let account = known.json.account.clone();
     let repeated = |first| match find_order(app, trader, first)? {
         first if named_account.is_some() && first.account != account => Err(idempotency::reused()),
         first => order(StatusCode::OK, first),
     };
-    if let Some(key) = &key
-        && let Some(first) = find_placed(app, trader, key, &requested)?
-    {
-        return repeated(first);
-    }
-    match send_request(app, trader, session, &request).await? {
+    let mut is_resent = false;
+    let outcome = loop {
+        let (day, checked_at) = {
+            let state = app.state();
+            (state.day_began, state.history.time.max(state.day_began))
+        };
+        if let Some(first) = find_placed(app, trader, &key, &requested)? {
+            return repeated(first);
+        }
+        request.first_attempt = trader.first_attempt.or(Some(checked_at));
+        let outcome = send_request(app, trader, session, &request).await?;
+        let is_unchecked =
+            matches!(outcome, RequestOutcome::EngineRejected { reason: RejectReason::IdUnchecked, .. });
+        let has_new_day = |state: &ExchangeState| (state.day_began != day).then_some(());
+        if !is_unchecked || is_resent || Box::pin(wait_for(app, has_new_day)).await.is_none() {
+            break outcome;
+        }
+        is_resent = true;
+    };
+    match outcome {
         RequestOutcome::Reported(report) => {
             known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
             order(StatusCode::CREATED, record_answer(app, trader, &report, known).await)
         }
         RequestOutcome::EngineRejected { reason: RejectReason::DuplicateClOrdId, .. } => {
-            let key = key.ok_or_else(idempotency::reused)?;
             let search = |state: &ExchangeState| state.executed.get(trader.session, cl_ord_id).map(|_| ());
             wait_for(app, search).await;
             let first = find_placed(app, trader, &key, &requested)?.ok_or_else(idempotency::reused)?;
@@ -222,7 +242,7 @@ async fn place_order(
             // This outcome came from an event that was matched only by ClOrdID. It may belong to a different
             // request that used the same idempotency key at another web node. If so, fail with a key reuse
             // error.
-            key.as_ref().map(|key| find_placed(app, trader, key, &requested)).transpose()?;
+            find_placed(app, trader, &key, &requested)?;
             order(StatusCode::CREATED, find_order(app, trader, id)?)
         }
     }
@@ -653,7 +673,7 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
         }
         RequestOutcome::TooOld => {
             let detail = exchange_messages::attachment::TooOld::TEXT;
-            Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail)
+            Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::OrderTooOld, detail)
                 .with_retry_after(Nanos::SECOND))
         }
         RequestOutcome::GatewayRejected { reason, retryable: true } => {

@@ -1,4 +1,5 @@
-//! Keeps a retry from executing again after the end of a trading day, which frees all idempotency keys.
+//! Keeps a retry from executing again however late it comes: idempotency keys are freed 24 hours after the end of
+//! their trading day.
 //!
 //! Every response identifies the current day in its `Trading-Day` header. A client sends that value as
 //! `First-Attempt-Day` in all attempts of a request, which are rejected once the day has ended. The value is

@@ -10,7 +10,7 @@ use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
 use crate::api::fields::Fields;
 use crate::api::wallet::position::{check_not_lost, read_history};
-use crate::api::{Code, Problem, Trader, history_unavailable, includes_all, instrument};
+use crate::api::{Code, Problem, Trader, history_unavailable, includes_all_postings, instrument};
 use crate::app::App;
 use crate::history::Owner;
 use crate::intervals::Interval;
@@ -57,7 +57,7 @@ struct Subscription {
     orders: Option<OrderCursor>,
     /// The API key that authorized the subscription, if the channel is private.
     trader: Option<Trader>,
-    /// Whether a `postings` subscription has `include=all`, and so covers all balance changes.
+    /// Whether a `postings` subscription covers all balance changes.
     has_all: bool,
 }
 
@@ -440,7 +440,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
             if channel == "postings" {
-                has_all = includes_all(&mut fields)?;
+                has_all = includes_all_postings(&mut fields)?;
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
             } else if channel == "accounts" {
                 Topic::Accounts(app.state().ledger.participant_of(session).unwrap_or_default())

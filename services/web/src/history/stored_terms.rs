@@ -7,7 +7,7 @@
 use crate::order_attributes::AttributedTerms;
 use exchange_messages::attributes::{Attribute, OrderAttributes, ValueType};
 use exchange_messages::stops::{StopLoss, Trail};
-use exchange_messages::terms::Terms;
+use exchange_messages::terms::{OrderType, Terms};
 use exchange_messages::{Price, Qty, attributes};
 use persist::{Malformed, Persist, Reader};
 
@@ -53,7 +53,11 @@ impl AttributedTerms {
             named.set(attributes::STOP_LOSS_PRICE, { stored.stop_price }.0);
             named.set(attributes::STOP_LOSS_LIMIT, take(stored.display));
             named.set(attributes::STOP_LOSS_TRIGGERED, is_triggered.into());
-            (terms.stop_price, terms.display) = (Price(0), Qty(0));
+            terms.display = Qty(0);
+            // A stop-loss that has triggered at the market has made it a stop order.
+            if terms.order_type == OrderType::Limit {
+                terms.stop_price = Price(0);
+            }
         } else if kind == TRAIL {
             named.set(attributes::TRAILING_TICKS, take(stored.display));
             named.set(attributes::TRAILING_BASIS_POINTS, take(stored.min_qty));

@@ -49,6 +49,7 @@ struct Entry {
 #[serde(rename_all = "lowercase")]
 enum Include {
     All,
+    Transfers,
 }
 
 pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result<Vec<Receiver>> {
@@ -57,7 +58,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         anyhow!(
             "line {line}: a webhook is a table [NAME] with participant = NUMBER, url = \"URL\", secrets = [\"SECRET\"], and optionally \
-             after = POSITION, include = \"all\", accounts = true and loopback = true"
+             after = POSITION, include = \"transfers\", accounts = true and loopback = true"
         )
     })?;
     ensure!(
@@ -85,7 +86,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
             url: entry.url,
             signer,
             after: Outbound(entry.after),
-            has_all: entry.include.is_some(),
+            has_all: !matches!(entry.include, Some(Include::Transfers)),
             has_accounts: entry.accounts,
         })
     };

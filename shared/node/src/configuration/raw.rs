@@ -576,7 +576,7 @@ pub(crate) struct Node {
     pub(crate) consumers: Vec<Ipv4Addr>,
     /// Publishers: the levels in `depth`, 1 to 100. By default 5.
     pub(crate) levels: Option<u8>,
-    /// Publishers: `"itch"`, the default, or `"wide"` for 64-bit prices and quantities.
+    /// Publishers, required: `"itch"`, or `"wide"` for 64-bit prices and quantities.
     pub(crate) feed_format: Option<super::FeedFormat>,
     /// Publishers: where clients connect for market data over FIX.
     pub(crate) market_fix: Option<HostPort>,

@@ -62,7 +62,7 @@ fn every_way_of_opening_the_nodes_to_a_network_needs_a_key_and_an_operator() {
 
 #[test]
 fn logons_need_passwords_and_tls_at_gateways_and_publishers() {
-    let feed = "feed = \"239.255.42.9:32091\"\nmarket_fix";
+    let feed = "feed = \"239.255.42.9:32091\"\nfeed_format = \"wide\"\nmarket_fix";
     for (role, key) in [("gateway", "fix"), ("publisher", feed)] {
         let [plain, tls] = ["", "_tls"]
             .map(|ending| key_and_operator() + &node(role, &format!("{key}{ending} = \"[::]:9000\"")));

@@ -107,6 +107,11 @@ impl Workload for Clients {
                 simulator::trace::count("stop-loss triggered");
             }
             Ok(exchange_messages::EventData::Triggered(_))
+                if attached.value::<exchange_messages::stops::StopLoss>().is_some() =>
+            {
+                simulator::trace::count("stop-loss triggered");
+            }
+            Ok(exchange_messages::EventData::Triggered(_))
                 if attached.value::<exchange_messages::stops::Trail>().is_some() =>
             {
                 simulator::trace::count("trailing stop triggered");

@@ -66,7 +66,11 @@ fn an_exchange_opens_and_closes_by_its_calendar_under_faults() {
     const RUNS: u64 = 30;
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml");
     let text = std::fs::read_to_string(&path).expect("the default cluster");
-    let configuration = Configuration::parse(&path, &(text + CALENDAR)).expect("a valid configuration");
+    let configuration = Configuration::parse(
+        &path,
+        &(text.replace("[calendar]", "").replace("zone = \"UTC\"", "") + CALENDAR),
+    )
+    .expect("a valid configuration");
     let counts = run_all((90_000..90_000 + RUNS).map(|seed| {
         let mut plan = plans::of(seed);
         plan.configuration.venue_mut().calendar = configuration.venue().calendar.clone();

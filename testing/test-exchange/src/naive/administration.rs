@@ -124,6 +124,7 @@ impl Model {
         let (Ok(controls), Some((t, market))) = (self.attached_controls(), market) else {
             return Err(RejectReason::InstrumentRefused);
         };
+        let t = self.halt_with_all(t);
         self.markets.insert({ t.instrument }.0, market);
         let mut known = Instrument { terms: t, last: 0, reference: 0, prices: Default::default() };
         known.set_reference({ t.bands.reference }.0, 0);

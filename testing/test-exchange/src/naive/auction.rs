@@ -8,7 +8,8 @@ use exchange_messages::command::SetPhase;
 use exchange_messages::event::{
     AuctionUncrossed, BandsChanged, CancelReason, Liquidity, PhaseChanged, RejectReason,
 };
-use exchange_messages::terms::{Checks, OrderType, Phase, Side, TimeInForce};
+use exchange_messages::operators::KeepHalts;
+use exchange_messages::terms::{Checks, InstrumentTerms, OrderType, Phase, Side, TimeInForce};
 use exchange_messages::{ClOrdId, InstrumentId, Price, Qty};
 use std::collections::BTreeSet;
 use wire::operators::OperatorAction;
@@ -44,7 +45,14 @@ impl Model {
         } else {
             return self.refuse(0x41, RejectReason::UnknownInstrument);
         };
-        if !which.into_iter().fold(false, |moved, id| self.move_instrument(InstrumentId(id), c) | moved) {
+        let was_all_halted = self.is_all_halted;
+        if self.rules >= 11 && { c.instrument } == InstrumentId::ALL {
+            let keeps = self.is_scheduled() || self.attached.get().value::<KeepHalts>().is_some();
+            self.is_all_halted = c.phase == Phase::Halted || keeps && was_all_halted;
+        }
+        let has_changed = self.is_all_halted != was_all_halted;
+        if !which.into_iter().fold(has_changed, |moved, id| self.move_instrument(InstrumentId(id), c) | moved)
+        {
             self.refuse(0x41, RejectReason::PhaseNotReachable);
         }
     }
@@ -57,9 +65,14 @@ impl Model {
     fn move_instrument(&mut self, id: InstrumentId, c: &SetPhase) -> bool {
         use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
         let (scheduled, is_timed) = (self.is_scheduled(), self.instrument_mut(id).prices.call.is_some());
-        let is_kept = self.rules >= 7
-            && self.attached.get().value::<exchange_messages::operators::KeepHalts>().is_some();
+        let is_kept = self.rules >= 7 && self.attached.get().value::<KeepHalts>().is_some();
+        let (is_for_all, has_own_halt) =
+            (self.rules >= 11 && { c.instrument } == InstrumentId::ALL, !self.halted_with_all.contains(&id));
+        let is_kept = is_kept || is_for_all && has_own_halt && c.phase != Halted;
         match (self.phase(id), c.phase) {
+            (Halted, Halted) if !is_for_all && !has_own_halt => {
+                self.halted_with_all.retain(|other| *other != id);
+            }
             _ if self.markets[&id.0].is_delisted => return false,
             step if self.is_contract(id)
                 && (scheduled || !matches!(step, (Continuous, Halted) | (Halted, Continuous))) =>
@@ -77,10 +90,22 @@ impl Model {
                 }
             }
             (PreOpen | OpeningAuction, ClosingAuction) if is_timed => self.change_phase(id, c.phase, c.act),
-            (from, to) if reachable(from, to) => self.change_phase(id, to, c.act),
+            (from, to) if reachable(from, to) => {
+                self.change_phase(id, to, c.act);
+                self.halted_with_all.extend((is_for_all && to == Halted).then_some(id));
+            }
             _ => return false,
         }
         true
+    }
+
+    /// The terms with which a new instrument begins.
+    pub(super) fn halt_with_all(&mut self, terms: InstrumentTerms) -> InstrumentTerms {
+        if !self.is_all_halted || terms.phase == Phase::Halted {
+            return terms;
+        }
+        self.halted_with_all.push(terms.instrument);
+        InstrumentTerms { phase: Phase::Halted, ..terms }
     }
 
     /// Sets the phase, and returns the one before.
@@ -91,6 +116,7 @@ impl Model {
         act: OperatorAction,
     ) -> Phase {
         self.report_unfunded(instrument);
+        self.halted_with_all.retain(|other| *other != instrument);
         let known = self.instruments.get_mut(&instrument.0).expect("looked up");
         let before = known.terms.phase;
         (known.terms.phase, known.prices.call) = (phase, None);

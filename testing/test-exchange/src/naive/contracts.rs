@@ -135,6 +135,7 @@ impl Model {
         let (terms, market) =
             self.new_market(terms).filter(|_| fits).ok_or(RejectReason::InstrumentRefused)?;
         let contract = Contract { cap, expiry, final_price: Price(0), state: ContractState::Trading };
+        let terms = self.halt_with_all(terms);
         self.contracts.uses.insert(slot, generation);
         self.contracts.listed.insert(id, Listed { contract, description, pool: 0 });
         self.markets.insert(id.0, market);

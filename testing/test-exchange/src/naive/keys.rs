@@ -20,11 +20,12 @@ pub(super) struct Key {
     pub(super) expires: u64,
     pub(super) token: TokenHash,
     pub(super) is_revoked: bool,
+    pub(super) maker: Option<SessionId>,
 }
 
 impl Key {
     pub(super) fn new(participant: u32, scopes: Scopes, expires: wire::Nanos, token: TokenHash) -> Self {
-        Self { participant, scopes, expires: expires.0, token, is_revoked: false }
+        Self { participant, scopes, expires: expires.0, token, is_revoked: false, maker: None }
     }
 
     fn has_expired(&self, now: u64) -> bool {
@@ -64,6 +65,25 @@ impl Model {
         }
         self.add_key(key);
         Ok(())
+    }
+
+    fn descends_from(&self, key: SessionId, ancestor: SessionId) -> bool {
+        let maker = self.key(key).and_then(|key| key.maker);
+        maker.is_some_and(|maker| maker == ancestor || self.descends_from(maker, ancestor))
+    }
+
+    /// An operator's revocation.
+    pub(super) fn revoke_with_descendants(&mut self, key: SessionId) -> Result<(), RejectReason> {
+        let owner = self.key(key).ok_or(RejectReason::OutOfRange)?.participant;
+        let is_all = self.rules >= 11
+            && self.attached.get().value::<exchange_messages::operators::AllKeys>().is_some();
+        for (other, _) in self.keys().filter(|(other, _)| *other != key).collect::<Vec<_>>() {
+            let Key { participant, is_revoked, .. } = *self.key(other).expect("it is listed");
+            if !is_revoked && (is_all && participant == owner || self.descends_from(other, key)) {
+                self.revoke_key(other)?;
+            }
+        }
+        self.revoke_key(key)
     }
 
     pub(super) fn revoke_key(&mut self, key: SessionId) -> Result<(), RejectReason> {

@@ -152,6 +152,11 @@ pub struct Model {
     ids: Option<ChangeIdCheck>,
     ranks: u64,
     last_trade: u64,
+    /// Under rules 11: whether an operator has halted everything, and the instruments that only this has halted.
+    is_all_halted: bool,
+    halted_with_all: Vec<InstrumentId>,
+    /// The accounts whose status their owners have set in the present batch.
+    changed_statuses: std::collections::BTreeSet<u32>,
     trades: Vec<trading::Trade>,
     /// Available and withheld together, by account and currency.
     money: BTreeMap<(u32, u16), i128>,
@@ -256,6 +261,9 @@ impl Model {
             ids: None,
             ranks: 0,
             last_trade: 0,
+            is_all_halted: false,
+            halted_with_all: Vec::new(),
+            changed_statuses: Default::default(),
             trades: Vec::new(),
             money: BTreeMap::new(),
             leaked: BTreeMap::new(),
@@ -372,7 +380,7 @@ impl Model {
             Command::SetReference(c) => self.set_reference(c),
             Command::SetLedgerRights(c) => self.set_ledger_rights(c),
             Command::CreateKey(c) => self.create_key(c),
-            Command::RevokeKey(c) => self.revoke_key(c.key),
+            Command::RevokeKey(c) => self.revoke_with_descendants(c.key),
             Command::TrustSession(c) => self.trust_session(c),
             Command::CreateCustomer(c) => self.create_customer(c),
             Command::OpenAccountFor(c) => self.open_account_for(c),
@@ -493,7 +501,9 @@ impl Model {
                 if self.rules < 10 && c.rules.0 >= 10 {
                     self.restart_trailing_stops();
                 }
-                self.rules = c.rules.0;
+                if std::mem::replace(&mut self.rules, c.rules.0) < 11 {
+                    self.cancel_if_restricted(|_| true, exchange_messages::event::CancelReason::Operator);
+                }
                 self.begin_history();
                 self.announce(RulesActivated { rules: c.rules, reserved: [0; 4] });
             }

@@ -90,6 +90,15 @@ impl Model {
     /// Gives a market order in a contract its limit. Without one, it is funded at the price at which it can lose nothing.
     pub(super) fn limit_market_order(&self, order: &mut Order) {
         let Some(cap) = self.cap(order.ask.instrument).filter(|_| !order.ask.has_limit()) else { return };
+        let (known, side) = (&self.instruments[&order.ask.instrument.0], order.ask.side);
+        let best = self.book(order.ask.instrument, side.opposite()).first().map(|other| other.limit);
+        let centre = if known.reference == 0 { best } else { Some(known.reference) };
+        if let Some(centre) = centre.filter(|_| self.rules >= 11 && { known.terms.bands.collar }.0 == 0) {
+            order.limit = match side {
+                Side::Buy => order.limit.min(centre + cap / 4),
+                Side::Sell => order.limit.max(centre - cap / 4),
+            };
+        }
         match self.offer(order, order.leaves(), None).last {
             0 => order.funded_at = if order.ask.side == Side::Buy { 0 } else { cap },
             last => (order.limit, order.funded_at) = (last, last),

@@ -59,7 +59,9 @@ impl Order {
 
     /// The stop order that its stop-loss amounts to.
     fn stop_loss_ask(&self) -> Option<Ask> {
-        let Condition::StopLoss { stop, limit } = self.condition else { return None };
+        let (Condition::StopLoss { stop, limit }, false) = (self.condition, self.triggered) else {
+            return None;
+        };
         let kind = if limit == 0 { OrderType::Stop } else { OrderType::StopLimit };
         Some(Ask { kind, post_only: false, price: limit, stop, ..self.ask })
     }
@@ -95,6 +97,21 @@ impl Model {
         let (stop_loss, trail) =
             (self.attached.get().value::<StopLoss>(), self.attached.get().value::<Trail>());
         let had = old.map_or(Condition::None, |old| old.condition);
+        if let Some(old) = old.filter(|old| self.rules >= 11 && old.triggered) {
+            let is_repeated = match (had, stop_loss, trail) {
+                (Condition::StopLoss { stop, limit }, Some(named), None) => {
+                    (unnamed & 8 != 0 || { named.stop_price }.0 == stop)
+                        && (unnamed & 16 != 0 || { named.limit }.0 == limit)
+                }
+                (Condition::Trail { ticks, basis_points, .. }, None, Some(named)) => {
+                    (named.ticks, i64::from(named.basis_points)) == (ticks, basis_points)
+                }
+                (had, stop_loss, trail) => had != Condition::None && (stop_loss, trail) == (None, None),
+            };
+            if is_repeated {
+                return Ok((Ask { stop: old.ask.stop, ..ask }, had));
+            }
+        }
         let had = if old.is_some_and(|old| old.triggered) && had != Condition::None {
             Condition::Spent
         } else {
@@ -102,7 +119,9 @@ impl Model {
         };
         match (old, had, stop_loss, trail) {
             (_, Condition::None, None, None) => return Ok((ask, had)),
-            (Some(old), Condition::Spent, None, None) => return Ok((Ask { stop: old.ask.stop, ..ask }, had)),
+            (Some(old), Condition::Spent, None, None) => {
+                return Ok((Ask { stop: old.ask.stop, ..ask }, old.condition));
+            }
             (None, ..) | (_, Condition::StopLoss { .. }, _, None) | (_, Condition::Trail { .. }, None, _) => {
             }
             _ => return Err(RejectReason::OrderMismatch),
@@ -165,7 +184,7 @@ impl Model {
             let stop_at = |best: i64| {
                 let distance = distance + (best * basis_points + 9_999) / 10_000;
                 let exact = if side == Side::Buy { best + distance } else { best - distance };
-                if last == 0 || exact <= 0 || exact > 1 << 40 {
+                if last == 0 && (self.rules < 11 || old.is_none()) || exact <= 0 || exact > 1 << 40 {
                     return Err(RejectReason::StopPriceRefused);
                 }
                 let below = exact - exact % tick_at(exact);
@@ -292,6 +311,18 @@ impl Model {
     pub(super) fn trigger_stop_loss(&mut self, mut order: Order, span: &mut Span) -> bool {
         let Some(stop) = order.stop_loss_ask() else { return false };
         self.report_crossed(&Ask { qty: order.leaves(), ..stop }, order.participant);
+        if self.rules >= 11 {
+            order.ask = if stop.has_limit() { Ask { kind: OrderType::Limit, stop: 0, ..stop } } else { stop };
+            (order.limit, order.triggered) = (self.worst_price(&stop), true);
+            order.funded_at = self.funding_price(&order, false);
+            let order = self.trigger(order);
+            if self.phase(stop.instrument) == Phase::Continuous {
+                self.match_order(order, false, span);
+            } else {
+                self.join_book(order);
+            }
+            return true;
+        }
         let is_like_stop = self.rules >= 10 && !stop.has_limit();
         let is_continuous = self.phase(stop.instrument) == Phase::Continuous;
         let price = if stop.has_limit() { Some(stop.price) } else { self.worst_needed_price(&order, &stop) };
@@ -301,7 +332,7 @@ impl Model {
         self.report(order.session, Replaced { order: view, orig_cl_ord_id: order.cl_ord_id, reserved });
         order.limit = price.unwrap_or(order.limit);
         (order.ask.price, order.funded_at, order.ask.post_only) = (order.limit, order.limit, false);
-        order.condition = Condition::Spent;
+        order.triggered = true;
         self.report(order.session, Replaced { order: order.view(), orig_cl_ord_id: no_id, reserved });
         if is_like_stop && !is_continuous {
             self.continue_in_auction(&order, stop, false);

@@ -8,6 +8,7 @@ use exchange_messages::command::{
 };
 use exchange_messages::customers::{FIRST_CREATED, FixVersion, SessionLogin};
 use exchange_messages::keys::{Agent, KeyId, LogonToken, Scopes, TokenHash};
+use exchange_messages::operators::{AllKeys, SCOPED_SINCE};
 use exchange_messages::terms::Verification;
 use exchange_messages::{AccountId, CompId, ParticipantName};
 use wire::{Nanos, SessionId};
@@ -90,7 +91,11 @@ impl Generator {
         let creating = if self.creates_customers { 4 } else { 0 };
         match d.weighed(&[(6, 0), (4, 1), (3, 2), (creating, 3), (2, 4), (creating, 5)]) {
             0 => self.create_key(d),
-            1 => OwnedCommand::extra(&RevokeKey { key: any_key(model, d), reserved: [0; 4], act }),
+            1 => {
+                let command =
+                    OwnedCommand::extra(&RevokeKey { key: any_key(model, d), reserved: [0; 4], act });
+                if self.latest >= SCOPED_SINCE && d.one_in(4) { command.with(&AllKeys(1)) } else { command }
+            }
             2 => trust(if d.one_in(2) { any_agent(d) } else { self.any_session(d) }, any_token(d)),
             3 => OwnedCommand::extra(&CreateCustomer {
                 name: ParticipantName::new(d.of(&[&b"Carla"[..], b""])).unwrap_or_default(),

@@ -9,6 +9,7 @@ use exchange_messages::command::*;
 use exchange_messages::command::{RecallIds, SetLedgerRights};
 use exchange_messages::extension::{Extended, LedgerIdCheck};
 use exchange_messages::market::HouseFees;
+use exchange_messages::operators::{SCOPED_SINCE, Unchanged};
 use exchange_messages::terms::*;
 use exchange_messages::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
 use wire::{Rules, Seq, SessionId};
@@ -241,12 +242,9 @@ impl Generator {
         }
         if d.one_in(10) {
             let (participant, rights) = (self.any_participant(d), LedgerRights { bits: d.below(17) as u8 });
-            return OwnedCommand::extra(&SetLedgerRights {
-                participant,
-                rights,
-                reserved: [0; 3],
-                act: act(),
-            });
+            let command =
+                OwnedCommand::extra(&SetLedgerRights { participant, rights, reserved: [0; 3], act: act() });
+            return self.partly_named(command, d);
         }
         let mut command = self.for_account(model, d, account);
         if let OwnedCommand::MoveMoney(body) = command {
@@ -289,7 +287,18 @@ impl Generator {
             |(of, name, _): &(AccountId, AccountName, _)| *of == account && name.cluster().is_some();
         let allowed = if model.opened_accounts().iter().any(is_for_cluster) { 30 } else { 1 };
         let overdraft = d.weighed(&[(3, Overdraft::Refused), (allowed, Overdraft::Allowed)]);
-        SetAccountStatus { account, status, overdraft, reserved: [0; 2], act: act() }.into()
+        self.partly_named(
+            SetAccountStatus { account, status, overdraft, reserved: [0; 2], act: act() }.into(),
+            d,
+        )
+    }
+
+    fn partly_named(&self, command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
+        if self.latest >= SCOPED_SINCE && d.one_in(4) {
+            command.with(&Unchanged(d.below(16) as u8))
+        } else {
+            command
+        }
     }
 }
 

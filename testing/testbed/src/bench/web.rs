@@ -139,7 +139,8 @@ pub(super) fn run(args: WebArgs, out: &mut dyn Write, shutdown: &Shutdown) -> an
     cluster.stop().context("the cluster did not shut down cleanly")
 }
 
-const ORDER: &str = r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1"}"#;
+const ORDER: &str =
+    r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1","clientOrderId":"$unique"}"#;
 const MALFORMED: &str = r#"{"symbol":"AMZN","side":"buy","price":"one","quantity":"1"}"#;
 
 fn histogram() -> anyhow::Result<Histogram<u64>> {
@@ -205,7 +206,9 @@ fn listen(
     };
     let mut taker = HttpConnection::open(api, Some(&token_of(1)))?;
     let mut place = |side: &str| {
-        let body = format!(r#"{{"symbol":"EUR-USD","side":"{side}","price":"1.00000","quantity":"1000"}}"#);
+        let body = format!(
+            r#"{{"symbol":"EUR-USD","side":"{side}","price":"1.00000","quantity":"1000","clientOrderId":"$unique"}}"#
+        );
         let answer = taker.request("POST", "/v1/order", &body)?;
         ensure!(answer.status == 201, "answered with {}: {}", answer.status, answer.body);
         anyhow::Ok(clock.now())

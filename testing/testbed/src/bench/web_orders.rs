@@ -14,7 +14,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use wire::Nanos;
 
-const ORDER: &str = r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1"}"#;
+const ORDER: &str =
+    r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1","clientOrderId":"$unique"}"#;
 /// Orders without an answer, however they are sent.
 const IN_FLIGHT: usize = 100;
 const BATCH: usize = 20;

@@ -57,6 +57,7 @@ impl HttpConnection {
     /// # Errors
     /// The connection is lost, or the response has no length.
     pub fn request(&mut self, method: &str, path: &str, body: &str) -> anyhow::Result<HttpResponse> {
+        let body = with_unique_ids(body);
         let request =
             format!("{method} {path} HTTP/1.1\r\n{}Content-Length: {}\r\n\r\n{body}", self.head, body.len());
         self.stream.get_mut().write_all(request.as_bytes())?;
@@ -95,8 +96,16 @@ const RECEIVE_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
 /// A constant key is enough here: it only proves that the server speaks RFC 6455.
 const KEY: &str = "dGhlIHNhbXBsZSBub25jZQ==";
 
+/// Replaces each `$unique` in a request with another id, so that a benchmark can send one text many times.
+fn with_unique_ids(text: &str) -> String {
+    let mut parts = text.split("$unique");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| format!("{text}{:016x}{part}", rand::random::<u64>()))
+}
+
 /// One unfragmented frame with a mask of zeros.
 fn text_frame(text: &str) -> anyhow::Result<Vec<u8>> {
+    let text = with_unique_ids(text);
     let length = match u16::try_from(text.len())?.to_be_bytes() {
         [0, short @ ..126] => vec![0x80 | short],
         [high, low] => vec![0x80 | 126, high, low],

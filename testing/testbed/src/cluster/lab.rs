@@ -198,7 +198,7 @@ mod tests {
     fn a_publisher_keeps_its_groups() {
         let text = LocalPlan { publishers: 1, ..LocalPlan::default() }.text().unwrap();
         let groups = |text: &str| -> Vec<String> {
-            let lines = text.lines().filter(|line| line.starts_with("feed") || line.starts_with("depth"));
+            let lines = text.lines().filter(|line| line.starts_with("feed =") || line.starts_with("depth"));
             lines.map(str::to_owned).collect()
         };
         let (moved, _) = for_lab(&text).unwrap();

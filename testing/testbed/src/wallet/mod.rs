@@ -16,6 +16,7 @@ use crate::goals::{Goals, Weight};
 use anyhow::{Context, ensure};
 use client::WalletClient;
 use cluster::Role;
+use exchange_config::ExchangeConfiguration as _;
 use launcher::LocalCluster;
 use node::Shutdown;
 use std::io::Write;
@@ -202,7 +203,7 @@ pub fn run(
         first.wait_for_move()?;
         // The web node can be some events behind the log, which the console sees.
         for _ in 0..10 {
-            report.moved = move_account(&clusters[0], account, &wallets.names[1])?;
+            report.moved = move_account(clusters, account, &wallets.names[1])?;
             if report.moved.contains("and 0 withheld") {
                 break;
             }
@@ -219,10 +220,15 @@ fn dollars(cents: i64) -> String {
     format!("{}.{:02}", cents / 100, cents % 100)
 }
 
-/// Moves an account to another cluster, and returns what the console says.
-fn move_account(cluster: &LocalCluster, account: &str, to: &str) -> anyhow::Result<String> {
+/// Moves an account from the first cluster to the second, which is called `to`, and returns what the console says.
+fn move_account(clusters: &[LocalCluster], account: &str, to: &str) -> anyhow::Result<String> {
+    let sessions = &clusters[1].configuration().venue().sessions;
+    let owner =
+        sessions.iter().find(|entry| entry.comp_id == "WEB1").context("the cluster has no web node")?;
+    let code =
+        clusters[1].console(&["confirm-account", account, "--owner", &owner.participant.to_string()])?;
     let why = ["--by", "demo", "--why", "it moves", "--yes", "--patience", "60"];
-    cluster.console(&[&["move-account", account, to][..], &why].concat())
+    clusters[0].console(&[&["move-account", account, to, "--confirmation", code.trim()][..], &why].concat())
 }
 
 /// Kills the processes of active nodes, and starts each again. The clusters take turns.
@@ -240,7 +246,7 @@ fn kill_one_after_another(
         let at = nth % clusters.len();
         if let Some(account) = moved.filter(|_| nth == 1) {
             // Money follows it from now on, also while a node there is killed.
-            move_account(&clusters[0], account, &wallets.names[1])?;
+            move_account(clusters, account, &wallets.names[1])?;
             writeln!(out, "an account moves from {} to {}", wallets.names[0], wallets.names[1])?;
         }
         // The nodes' reports have grown old while the books were compared.

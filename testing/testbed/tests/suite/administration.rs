@@ -128,6 +128,14 @@ impl Venue {
         (created["participant"].clone(), created["secret"].as_str().unwrap().to_owned())
     }
 
+    /// Trusts both web nodes, and creates a customer with 1,000 USD.
+    pub(crate) fn trust_and_create(&self, account: &str) -> (Value, String) {
+        for web in [1, 2] {
+            assert_eq!(instruct(&self.operator(web, "anna"), "trust", json!({})).status, 200);
+        }
+        self.create(account, &[("USD", "1000")])
+    }
+
     fn wait_for_balance(&self, customer: &HttpClient, asset: &str, expected: [&str; 2]) {
         self.wait_until(&format!("{asset} is {expected:?}"), || {
             let accounts = customer.get("/v1/account").body;
@@ -326,7 +334,7 @@ fn a_custodians_requests_are_found_under_its_ids_and_leave_the_owners_alone() {
         ["posted", "held"]
     );
     let accounts = |client: &HttpClient| {
-        list(&client.get("/v1/wallet/postings").body, "postings")
+        list(&client.get("/v1/wallet/postings?include=transfers").body, "postings")
             .iter()
             .map(|posting| posting["account"].clone())
             .collect::<Vec<_>>()

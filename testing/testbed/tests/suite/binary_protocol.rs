@@ -68,13 +68,11 @@ fn a_day_by_hand_can_keep_a_halt() {
     let running = Cluster::start(&LocalPlan::of(launcher::Shape::Development));
     let instruct = |line: &str| run(&running.cluster, &format!("{line} --by anna --why test --yes")).unwrap();
     let buy = |symbol: &str| run(&running.cluster, &format!("order buy {symbol} 1 100 --session CLIENT1"));
-    for line in
-        ["halt AMZN", "phase closed --all --keep-halts", "end-day", "phase continuous --all --keep-halts"]
-    {
+    for line in ["halt AMZN", "phase closed --all", "end-day", "phase continuous --all"] {
         instruct(line);
     }
     assert!(buy("AMZN").is_err() && buy("BTC-USD").is_ok());
-    instruct("phase continuous --all");
+    instruct("phase continuous AMZN");
     buy("AMZN").unwrap();
     running.stop();
 }

@@ -32,6 +32,11 @@ fn seconds(now: Nanos) -> u64 {
     now.0 / Nanos::SECOND.0
 }
 
+fn set_calendar(path: &std::path::Path, calendar: &str) {
+    let text = std::fs::read_to_string(path).unwrap().replace("[calendar]\nby_hand = true\n", calendar);
+    std::fs::write(path, text).unwrap();
+}
+
 #[test]
 fn an_exchange_opens_on_time_although_the_leading_sequencer_is_killed_before() {
     let clock = Clock::start();
@@ -67,8 +72,7 @@ fn steps_of_the_calendar_that_were_due_during_an_outage_follow_after_it() {
 
     // The exchange closes while no node runs.
     let close = seconds(clock.now()) + 2;
-    let text = std::fs::read_to_string(&path).unwrap() + &*calendar(close - 8 * HOUR, close, close + HOUR);
-    std::fs::write(&path, text).unwrap();
+    set_calendar(&path, &calendar(close - 8 * HOUR, close, close + HOUR));
     while seconds(clock.now()) <= close {
         std::thread::park_timeout(Duration::from_millis(50));
     }
@@ -98,7 +102,7 @@ fn an_exchange_that_never_closes_ends_its_day_and_trades_on() {
 
     let end = seconds(clock.now()) + 2;
     let calendar = format!("[calendar]\nzone = \"UTC\"\nend_of_day = \"{}\"\n", time_of(end));
-    std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + &*calendar).unwrap();
+    set_calendar(&path, &calendar);
     while seconds(clock.now()) <= end {
         std::thread::park_timeout(Duration::from_millis(50));
     }

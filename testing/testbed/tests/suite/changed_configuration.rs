@@ -17,6 +17,7 @@ const NEW_MEMBER: &str = r#"
 [[participant]]
 id = 50
 name = "New member"
+self_trade = "allow"
 
 [[account]]
 id = 50

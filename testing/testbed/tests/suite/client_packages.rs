@@ -102,7 +102,7 @@ pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
     instruct(
         0,
         "instruments",
-        json!({ "symbol": "XBT", "base": "BTC", "quote": "USD", "tick": "0.01", "lot": "0.01", "feeTiers": tiers }),
+        json!({ "symbol": "XBT", "base": "BTC", "quote": "USD", "tick": "0.01", "lot": "0.01", "feeTiers": tiers, "corridor": "0" }),
     );
     instruct(0, "instruments/change", json!({ "symbol": "XBT", "ticks": ticks }));
     let [token, other] = ["me", "other"].map(|account| {

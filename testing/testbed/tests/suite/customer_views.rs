@@ -24,7 +24,7 @@ fn open(terms: &Value) -> (Venue, (HttpClient, Value), HttpClient) {
     venue.done(
         "instruments",
         with(
-            json!({ "symbol": PAIR, "base": "BTC", "quote": "USD", "tick": "0.01", "lot": "0.0001" }),
+            json!({ "symbol": PAIR, "base": "BTC", "quote": "USD", "tick": "0.01", "lot": "0.0001", "corridor": "0" }),
             terms,
         ),
     );

@@ -124,8 +124,8 @@ fn only_a_named_sender_changes_a_closed_month(books: &Books) {
         "/transfers",
         &json!({ "transaction_id": "legs", "currency": "USD", "legs": legs, "value_date": "2025-03-01" }),
     );
-    books.grant("--credit");
-    books.pay_in_march("/balance_transfer", "unnamed", 10);
+    books.grant("--revoke value-dates");
+    books.keys[0].write("/balance_transfer", &terms("unnamed", "users:ann", "equity", 10));
     assert_eq!(books.ann(END_OF_MARCH), 68);
     books.keys[0].write("/holds/held/post", &json!({ "amount": "3" }));
     books.grant("--value-dates");

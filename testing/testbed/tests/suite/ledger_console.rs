@@ -67,10 +67,19 @@ fn deposits_are_executed_once_and_amounts_keep_18_decimals() {
         (&["deposit", "carol", "1", "USD"][..], "unknown account"),
         (&["deposit", "bob", "0.0000000000000000001", "ETH"], "at most 18 decimals"),
         (&["deposit", "bob", "2", "AMZN", "--id", "shares"], "Choose another --id"),
-        (&["move-account", "bob", "paris"], "move account: the named account by \"to-paris\""),
+        (&["move-account", "bob", "paris"], "a stranger may own this name in paris"),
+        (&["move-account", "bob", "paris", "--confirmation", "00000000"], "lockstep confirm-account"),
         (&["ledger-rights", "99", "--credit"], "the exchange rejects it"),
     ] {
         let refused = run(words).unwrap_err();
+        assert!(refused.contains(expected), "{refused}");
+    }
+
+    for (account, expected) in
+        [("bob", "belongs to participant 2 and not to 1"), ("carol", "must open it first")]
+    {
+        let refused =
+            running.cluster.console(&["confirm-account", account, "--owner", "1"]).unwrap_err().to_string();
         assert!(refused.contains(expected), "{refused}");
     }
 

@@ -72,6 +72,7 @@ mod relay;
 mod released;
 mod repeated_writes;
 mod revocation;
+mod safe_market;
 mod sample_client;
 mod schema;
 mod shapes;

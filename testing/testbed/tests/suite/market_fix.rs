@@ -41,7 +41,10 @@ pub(crate) fn start(
 ) -> (LocalCluster, SocketAddrV4) {
     let path = plan.write(directory).unwrap();
     let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, Ports::default().tcp().unwrap());
-    let text = std::fs::read_to_string(&path).unwrap();
+    let mut text = std::fs::read_to_string(&path).unwrap();
+    if others.contains("feed_format") {
+        text = text.replace("\nfeed_format = \"itch\"", "");
+    }
     std::fs::write(&path, text.replace("\nfeed = ", &format!("\n{key} = \"{address}\"\n{others}\nfeed = ")))
         .unwrap();
     let mut cluster = LocalCluster::start(Configuration::load(&path).unwrap(), binaries()).unwrap();

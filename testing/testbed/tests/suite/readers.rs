@@ -287,7 +287,7 @@ fn a_retry_or_lookup_after_the_end_of_the_day_is_unknown_and_executes_nothing() 
     }
     assert_eq!(key.client.get("/v1/order").body["orders"], json!([]));
     assert_eq!(code(&place("yesterday")), (400, "invalidField"));
-    assert_ne!(place(&today()).text("id"), first.text("id"), "the id is free for a new order");
+    assert_eq!(place(&today()).text("id"), first.text("id"), "the id holds for another day");
 
     // A repeated batch leaves the quote that its first attempt has placed.
     let mut quote = buy("9.00", "1");

@@ -131,7 +131,7 @@ fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelat
     let more = format!(
         r#"curl "$API/" | grep -i '<title>'
         curl "$API/v1/wallet/accounts/alice" -H "Authorization: Bearer $TOKEN"
-        order() {{ curl "$API/v1/order" -H "Authorization: Bearer $TOKEN" -d "$1"; }}
+        order() {{ curl "$API/v1/order" -H "Authorization: Bearer $TOKEN" -H "Idempotency-Key: $(date +%s%N)" -d "$1"; }}
         order '{{"symbol": "AMZN", "side": "buy", "orderType": "limit", "price": "400", "quantity": "1"}}' || true
         order '{{"symbol": "AMZN", "side": "buy", "orderType": "limit", "price": "200", "quantity": "1000"}}' || true
         order '{{"symbol": "AMZN", "side": "sell", "orderType": "limit", "price": "230", "quantity": "1"}}'

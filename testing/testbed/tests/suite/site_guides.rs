@@ -45,7 +45,7 @@ fn two_clusters_are_linked_compared_and_repaired_and_an_account_moves() {
         return;
     }
     let (page, token, client) = (Page::read("docs/guides/several-clusters.md"), "c".repeat(32), token_of(1));
-    let [(_first, london, directory), (_second, frankfurt, _files)] = [
+    let [(_first, london, directory), (_second, frankfurt, destination)] = [
         ("london", "frankfurt"),
         ("frankfurt", "london"),
     ]
@@ -79,6 +79,8 @@ fn two_clusters_are_linked_compared_and_repaired_and_an_account_moves() {
         .fold(block(&page, "[[cluster]]").to_owned(), |text, (sample, real)| text.replace(sample, real));
     assert_eq!(file.matches("://").count(), file.matches("://127.0.0.1").count(), "{file}");
     secrets::write(&directory.path().join("coordinator.toml"), &file).unwrap();
+    let (confirming, code) = block(&page, "$ lockstep confirm-account").split_once('\n').unwrap();
+    assert!(shell(destination.path(), &confirming[2..]).contains(code.trim()));
     let [moving, compare, repair] =
         ["$ lockstep move-account", "$ lockstep coordinate --compare", "$ lockstep coordinate --repair"]
             .map(|command| &block(&page, command).lines().next().unwrap()[2..]);

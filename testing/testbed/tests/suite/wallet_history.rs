@@ -90,6 +90,7 @@ fn postings_and_statements_have_the_details_of_the_request_and_the_balances_of_t
     let (cluster, [key, _]) = start(LocalPlan::of(Shape::Development));
     let (shop, id) = ("customers:0000017:wallet:main:usd", "invoice-2026-12-customer-000017-line-1");
     post(&key, "/accounts", &json!({ "account": shop }));
+    crate::web_bots::operate(&cluster, &["ledger-rights", TREASURY, "--value-dates"]);
     let details = json!({ "metadata": { "order": "4711" }, "value_date": "2026-01-02" });
     post(&key, "/holds", &with(terms(id, TREASURY, shop, 30), &details));
     post(&key, &format!("/holds/{id}/post"), &Value::Null);

@@ -2,6 +2,7 @@
 
 use crate::support::web::HttpClient;
 use crate::support::{binaries, lockstep};
+use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
@@ -78,9 +79,10 @@ impl Site {
         wait::until("all transfers have ended", is_empty);
     }
 
-    fn console(&self, arguments: &[&str]) {
+    fn console(&self, arguments: &[&str]) -> String {
         let (is_done, output) = run(arguments, &self.configuration.path);
         assert!(is_done, "{arguments:?}: {output}");
+        output
     }
 
     fn backup_path(&self) -> String {
@@ -208,7 +210,18 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     );
     london.pay("too-much", [TREASURY, "full"], 2, Some(&paris));
     london.pay("refused", ["alice", "nobody"], 5, Some(&paris));
-    london.console(&[&["move-account", "bob", &names[1]], &OPERATOR[..]].concat());
+    let owner = paris
+        .configuration
+        .venue()
+        .sessions
+        .iter()
+        .find(|entry| entry.comp_id == "WEB1")
+        .unwrap()
+        .participant;
+    let code = paris.console(&["confirm-account", "bob", "--owner", &owner.to_string()]);
+    london.console(
+        &[&["move-account", "bob", &names[1], "--confirmation", code.trim()], &OPERATOR[..]].concat(),
+    );
     london.wait_until_carried();
     assert_eq!(london.get("/transfers/refused")["refusal"], "unknownAccount");
     assert_eq!(london.get("/transfers/too-much")["refusal"], "maxBalanceExceeded");

@@ -71,7 +71,7 @@ fn sums_cover_what_a_key_may_read_at_one_position(cluster: &Cluster, [one, other
         [sum("prefix=users:"), sum(&format!("prefix=users:&seq={seq}"))],
         [Some((17, 2)), Some((10, 1))]
     );
-    run("ledger-rights 2 --by anna --why test --yes");
+    run("ledger-rights 2 --revoke custody --by anna --why test --yes");
     let table = run("trial-balance");
     assert!(
         table.lines().any(|line| line.split_whitespace().eq([
@@ -214,6 +214,7 @@ fn readers_are_never_misled() {
     a_past_balance_is_final(&keys);
     sums_cover_what_a_key_may_read_at_one_position(&cluster, &keys);
     holds_are_listed_and_keep_their_reference(&keys);
+    crate::web_bots::operate(&cluster, &["ledger-rights", "2", "--value-dates"]);
     details_and_links_are_shown(&keys);
     a_table_that_is_cut_off_says_so(&keys[0]);
     a_replaced_node_denies_nothing(&mut cluster, &keys);

@@ -166,7 +166,17 @@ impl Venue {
 
     fn allow_credit(&self) {
         self.cluster
-            .console(&["ledger-rights", SHOP, "--credit", "--by", "tester", "--why", "test", "--yes"])
+            .console(&[
+                "ledger-rights",
+                SHOP,
+                "--credit",
+                "--value-dates",
+                "--by",
+                "tester",
+                "--why",
+                "test",
+                "--yes",
+            ])
             .unwrap();
     }
 }
@@ -366,7 +376,9 @@ fn a_transfer_is_reversed_once(venue: &Venue) {
 fn only_keys_that_may_change_status_and_limits(venue: &Venue) {
     let (shop, plain) = (&venue.shop, &venue.shop_elsewhere);
     shop.open(&["s1", "s2"]);
-    let status = |status: &str| json!({ "status": status });
+    let status =
+        |status: &str| json!({ "status": status, "transaction_id": format!("{:x}", rand::random::<u64>()) });
+    shop.refuse("/accounts/s1/status", &json!({ "status": "frozen" }), "400 missingField");
     let floor = |amount: &str| json!({ "currency": "USD", "min_balance": amount });
     plain.refuse("/accounts/s1/status", &status("frozen"), "403 notPermitted");
     plain.refuse("/accounts/s1/limits", &floor("1"), "403 notPermitted");

@@ -267,7 +267,7 @@ fn input_beyond_the_limits_is_refused_with_a_description() {
         move || raw(&trader, "POST /v1/order HTTP/1.1\r\nContent-Length: 100\r\n")
     });
     let twice = r#"{"symbol": "AMZN", "side": "buy", "price": "10.00", "quantity": "1", "quantity": "500"}"#;
-    assert_eq!(code(&trader.request("POST", "/v1/order", None, twice)), (400, "repeatedField"));
+    assert_eq!(code(&trader.request("POST", "/v1/order", Some("twice"), twice)), (400, "repeatedField"));
     let long = format!("{{\"symbol\": \"{}\"}}", "x".repeat(20_000));
     let refused = trader.request("POST", "/v1/order", None, &long);
     assert_eq!(code(&refused), (413, "bodyTooLarge"));

@@ -465,11 +465,7 @@ fn an_order_has_the_self_trade_prevention_of_its_participant_unless_it_names_one
     cluster.cluster.stop_node("web-1").unwrap();
     let path = cluster.cluster.configuration().path.clone();
     let text = std::fs::read_to_string(&path).unwrap();
-    std::fs::write(
-        &path,
-        text.replace("[[participant]]\n", "[[participant]]\nself_trade = \"cancel-newest\"\n"),
-    )
-    .unwrap();
+    std::fs::write(&path, text.replace("self_trade = \"allow\"", "self_trade = \"cancel-newest\"")).unwrap();
     start_web_node(&mut cluster, trader);
     let again = trader.request("POST", "/v1/order", None, &named("earlier").to_string());
     assert_eq!((again.status, again.body), (200, earlier), "the request is the same");

@@ -139,7 +139,7 @@ fn an_order_that_has_waited_for_a_stalled_sequencer_is_rejected_as_too_old() {
             signal_sequencers(Signal::CONT);
             posting.join().unwrap()
         });
-        code(&response) == (429, "exchangeBusy") && response.text("detail").starts_with("too old")
+        code(&response) == (429, "orderTooOld") && response.text("detail").starts_with("too old")
     });
     let key = rejected.expect("an order is rejected as too old");
     // A retry that times out on a slow machine may have executed, so the next one finds the order.

@@ -221,7 +221,7 @@ fn changes_of_accounts_arrive_by_webhook_and_on_the_websocket() {
     let ((receiver, address), files) = (Receiver::start(), tempfile::tempdir().unwrap());
     let file = files.path().join("webhooks.toml");
     let entry = format!(
-        "[copy]\nparticipant = {OWNER}\nurl = \"http://{address}/\"\nsecrets = [\"{SECRET}\"]\nloopback = true\naccounts = true\n"
+        "[copy]\nparticipant = {OWNER}\nurl = \"http://{address}/\"\nsecrets = [\"{SECRET}\"]\nloopback = true\naccounts = true\ninclude = \"transfers\"\n"
     );
     secrets::write(&file, &entry).unwrap();
     // Each node then finds more than a page of both kinds of record when the receiver returns.
@@ -249,7 +249,7 @@ fn changes_of_accounts_arrive_by_webhook_and_on_the_websocket() {
         open("bob"),
         json!({ "limits": { "account": "bob", "currency": "USD", "max_balance": "50" } }),
         json!({ "metadata": { "account": "bob", "metadata": { "tier": "silver" } } }),
-        json!({ "status": { "account": "bob", "status": "closed" } }),
+        json!({ "status": { "account": "bob", "status": "closed", "transaction_id": "close" } }),
     ];
     post("/bulk", json!({ "requests": requests }));
     let mut changes = receive_changes(&mut live, 5);

@@ -5,7 +5,8 @@ use super::{Books, Op, forwarded, hold, open};
 use exchange::Limits;
 use exchange_messages::batch::{AddKey, LedgerRights, Open, RemoveKey};
 use exchange_messages::command::{
-    CreateCustomer, MoveShares, NewOrder, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, VoidHold,
+    CreateCustomer, MoveShares, NewOrder, OpenAccountFor, RevokeKey, SetCustomerLimits, SetCustomerTerms,
+    VoidHold,
 };
 use exchange_messages::customers::{CustomerTerms, FIRST_CREATED};
 use exchange_messages::event::RejectReason;
@@ -148,6 +149,30 @@ fn a_customer_gets_its_share_of_each_table_until_an_operator_raises_it() {
     assert_eq!(take_one_of_each(&mut books, anna, "users:4711"), [true; 4]);
     assert_eq!(take_one_of_each(&mut books, ben, "users:17"), [false; 4]);
     books.assert_survives_a_snapshot();
+}
+
+#[test]
+fn an_operator_revokes_the_keys_that_a_key_has_made_or_all_of_its_participant() {
+    let (mut books, [anna, _]) = with_two_customers();
+    let keys_in = |events: &[test_exchange::support::SentEvent]| -> Vec<_> {
+        let key = |body: &OwnedEvent| {
+            if let OwnedEvent::SessionAssigned(body) = body { Some(body.session) } else { None }
+        };
+        events.iter().filter_map(|event| key(&event.body)).collect()
+    };
+    let mut make = |maker, name: &str| {
+        let token = TokenHash::of_token(name.as_bytes());
+        let add = AddKey { id: cl_ord_id(name), scopes: Scopes::ALL, expires: Nanos(0), token };
+        keys_in(&books.send(WEB, &[for_key(maker, Op::new(&add))]))[0]
+    };
+    let (leaked, sibling) = (make(anna.key, "leaked"), make(anna.key, "sibling"));
+    let child = make(leaked, "child");
+    let grandchild = make(child, "grandchild");
+    books.assert_survives_a_snapshot();
+    let revoke = |key| RevokeKey { key, reserved: [0; 4], act: act() };
+    assert_eq!(keys_in(&books.instruct(&revoke(leaked), Attachments::NONE)), [child, grandchild, leaked]);
+    let all = AttachmentBuffer::of(&exchange_messages::operators::AllKeys(1));
+    assert_eq!(keys_in(&books.instruct(&revoke(sibling), all.get())), [anna.key, sibling]);
 }
 
 #[test]

@@ -4,7 +4,6 @@
 use super::{contracts, text};
 use crate::binary::connection::BinaryConnection;
 use crate::binary::details;
-use exchange_messages::attachment::TooOld;
 use exchange_messages::contracts::rejection_text;
 use exchange_messages::event::{OrderStatus, OrderView, RejectReason, Rejection, ResponseTo, TradeSide};
 use exchange_messages::holdings::{CashHolding, NextHolding, ShareHolding};
@@ -301,8 +300,8 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         Some(EventExtension::Order(state)) => report.status = Some(state.status),
         Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
         Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
-        _ if Rejection::of(report.reason, event.attachments()) == Rejection::TooOld => {
-            report.text = TooOld::TEXT.as_bytes().into();
+        _ if let Some(text) = Rejection::of(report.reason, event.attachments()).own_text() => {
+            report.text = text.as_bytes().into();
         }
         _ => {
             let instrument = match data {

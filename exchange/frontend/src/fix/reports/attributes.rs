@@ -6,7 +6,7 @@ use exchange_messages::Price;
 use exchange_messages::attributes::{OrderAttributes, ValueType};
 use exchange_messages::contracts::ReduceOnly;
 use exchange_messages::stops::{StopLoss, Trail, TrailedStop};
-use exchange_messages::terms::Terms;
+use exchange_messages::terms::{OrderType, Terms};
 use fix::{Fields, tags};
 use wire::Attachments;
 
@@ -19,13 +19,16 @@ pub(super) fn with_current_stop(terms: Terms, attached: Attachments<'_>) -> Term
 /// them, and would reject the report. It gets StopPx (99), and a Text (58) in reports that have no other.
 pub(super) fn write(
     f: &mut Fields<'_>,
+    terms: &Terms,
     attached: Attachments<'_>,
     decimals: Decimals,
     kind: ReportKind,
     is_copy: bool,
 ) {
     let attributes = OrderAttributes::of(attached);
-    if let Some(StopLoss { stop_price, .. }) = attributes.stop_loss() {
+    // A stop-loss that has triggered at the market is a stop order, whose terms have that field.
+    if let (OrderType::Limit, Some(StopLoss { stop_price, .. })) = (terms.order_type, attributes.stop_loss())
+    {
         f.decimal(tags::STOP_PX, stop_price.0, decimals.price);
     }
     if !is_copy {

@@ -18,7 +18,7 @@ mod tests;
 
 use crate::exchange::reference_data::{Decimals, Instruments};
 use crate::fix::requests::RejectedOrder;
-use exchange_messages::attachment::{Amount, ShortSale, TooOld};
+use exchange_messages::attachment::{Amount, ShortSale};
 use exchange_messages::contracts::{PositionShrank, rejection_text};
 use exchange_messages::event::{
     CancelReason, CancelRejected, Cancellation, Cancelled, EventData, Filled, MassCancelRejected,
@@ -345,7 +345,7 @@ impl Report<'_> {
             self.terms(f, &terms, decimals);
         } else {
             self.terms(f, &attributes::with_current_stop(terms, self.attached), decimals);
-            attributes::write(f, self.attached, decimals, kind, self.header.copied().is_some());
+            attributes::write(f, &terms, self.attached, decimals, kind, self.header.copied().is_some());
         }
         if let Some(Amount(amount)) = self.attached.value()
             && let Some(instrument) = self.context.instruments.get(terms.instrument)
@@ -457,7 +457,7 @@ impl Report<'_> {
             f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
             let text = match &by_gateway {
                 // The code stays 0, because the dictionaries that brokers already have lack 8 (stale order).
-                _ if Rejection::of(rejected.reason, self.attached) == Rejection::TooOld => TooOld::TEXT,
+                _ if let Some(text) = Rejection::of(rejected.reason, self.attached).own_text() => text,
                 Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
                     &by_gateway.text
                 }
@@ -630,8 +630,8 @@ impl Report<'_> {
         f.u64(tags::CXL_REJ_REASON, self.dialect.cxl_rej_reason(rejected.reason));
         match self.extension {
             Some(EventExtension::Text(text)) => f.bytes(tags::TEXT, text.as_bytes()),
-            _ if Rejection::of(rejected.reason, self.attached) == Rejection::TooOld => {
-                f.str(tags::TEXT, TooOld::TEXT);
+            _ if let Some(text) = Rejection::of(rejected.reason, self.attached).own_text() => {
+                f.str(tags::TEXT, text);
             }
             _ => f.str(tags::TEXT, self.reject_text(rejected.instrument, rejected.reason)),
         }

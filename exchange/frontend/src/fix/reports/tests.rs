@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::fix::requests::{RejectedMassCancel, RejectedOrder, RejectionReason};
+use exchange_messages::attachment::TooOld;
 use exchange_messages::event::*;
 use exchange_messages::extension::{ExecutionChange, Extended, LastReport, OrderState, PossibleResend};
 use exchange_messages::terms::{InstrumentTerms, MassScope, Side, TimeInForce};

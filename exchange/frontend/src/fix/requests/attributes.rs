@@ -1,13 +1,13 @@
 //! Parses an order's [optional attributes](exchange_messages::attributes), and marks what a replace leaves unnamed.
 
 use super::OrderProblem;
-use super::order::{NumberError, NumberField, NumberReader};
+use super::order::{NumberError, NumberField, NumberReader, STOP_PRICE};
 use crate::exchange::reference_data::Instruments;
-use exchange_messages::attributes;
 use exchange_messages::attributes::{Attribute, OrderAttributes, Purpose, ValueType};
 use exchange_messages::event::RejectReason;
 use exchange_messages::stops::Unnamed;
-use exchange_messages::terms::Terms;
+use exchange_messages::terms::{OrderType, Terms};
+use exchange_messages::{ExchangeRules, attributes};
 use fix::{FieldError, Message, tags};
 use wire::AttachmentBuffer;
 
@@ -71,6 +71,21 @@ pub(super) fn read(
     }
     let unsupported = |text: String| Ok(Err((RejectReason::UnsupportedOrder, text)));
     let purpose = if is_replace(message) { Purpose::Replace } else { Purpose::New };
+    // Reports show a stop-loss in StopPx, so a client may change it there. Some clients fill unused prices with zeros.
+    let has_stop_px =
+        message.get(tags::STOP_PX).is_some_and(|text| text.iter().any(|byte| !b"0.".contains(byte)));
+    if has_stop_px && purpose == Purpose::Replace && terms.order_type == OrderType::Limit {
+        let price = match (NumberReader { message, instrument }).price(&STOP_PRICE) {
+            Ok(price) => price.0,
+            Err(NumberError::Field(error)) => return Err(error),
+            Err(NumberError::Order(problem)) => return Ok(Err(problem)),
+        };
+        match named.get(attributes::STOP_LOSS_PRICE) {
+            None if instruments.rules.keeps_unnamed_terms() => named.set(attributes::STOP_LOSS_PRICE, price),
+            Some(other) if other == price => {}
+            _ => return unsupported("StopPx(99) differs from StopLossPx(5054): send only 5054".to_owned()),
+        }
+    }
     let name = |attribute: &Attribute| match attribute.fix {
         Some((tag, name)) => format!("{name}({tag})"),
         None => attribute.name.to_owned(),

@@ -266,7 +266,7 @@ const PRICE: NumberField = NumberField {
     too_fine: RejectReason::OffTick,
     missing: RejectReason::PriceNotPositive,
 };
-const STOP_PRICE: NumberField = NumberField::of_stop(tags::STOP_PX, "StopPx");
+pub(super) const STOP_PRICE: NumberField = NumberField::of_stop(tags::STOP_PX, "StopPx");
 
 impl std::fmt::Display for NumberField {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -38,7 +38,7 @@ function listing(codes: string[]): Field[] {
     optional('minimumValue', 'Minimum value', 'Orders that are worth less are rejected.'),
     optional('referencePrice', 'Reference price', 'Applies until the first trade.'),
     optional('collar', 'Collar', 'Orders priced further from the reference price are rejected.'),
-    optional('corridor', 'Corridor, %', 'A larger move starts an auction of two minutes.'),
+    optional('corridor', 'Corridor, %', 'A larger move starts an auction of two minutes. By default 10 unless there is a collar; 0 for none.'),
     optional('priceDecimals', 'Price decimals', 'Allows a finer tick later.', 'integer'),
     optional('quantityDecimals', 'Quantity decimals', 'Allows a finer lot later.', 'integer'),
     { name: 'phase', label: 'First phase', options: [['', 'as the calendar says'], ...PHASES], isOptional: true },
@@ -49,7 +49,8 @@ function listing(codes: string[]): Field[] {
 export function haltButtons(symbol?: string, phase?: string) {
   const path = 'instruments/phase';
   const halt = { path, body: { symbol, phase: 'halted' }, about: 'Orders stay in the book, and can only be cancelled.', isDangerous: true };
-  const resume = { path, body: { symbol, phase: 'continuous' }, about: 'Continuous trading begins. Orders that cross are matched at one price first.' };
+  const except = symbol ? '' : ' Instruments that were halted singly stay halted.';
+  const resume = { path, body: { symbol, phase: 'continuous' }, about: `Continuous trading begins. Orders that cross are matched at one price first.${except}` };
   const all = symbol ? '' : ' all';
   return [phase === 'halted' ? undefined : action(`Halt${all}`, symbol, halt), phase === 'continuous' ? undefined : action(`Resume${all}`, symbol, resume)];
 }

@@ -20,6 +20,15 @@ interface Participant {
   feeTier: number;
 }
 
+const OTHER_KEYS: Field = {
+  name: 'all',
+  label: 'Also revoke',
+  options: [['', 'the keys that it has made'], ['all', 'all keys of this participant']],
+  hint: 'Keys that it made before rules version 11 are not known.',
+  isOptional: true,
+  convert: () => true,
+};
+
 const AMOUNTS = [['orderQuantity', 'Order quantity'], ['orderValue', 'Order value'], ['position', 'Position'], ['dayVolume', 'Daily volume']] as const;
 type Limits = { symbol: string | null; permission: string; openOrders: number | null } & Record<(typeof AMOUNTS)[number][0], string | null>;
 
@@ -89,7 +98,7 @@ function limitButtons(account: string, symbols: string[], present?: Limits) {
       submit: 'Set',
       path: 'accounts/limits',
       body: { account },
-      about: 'These replace all limits of the account in the instrument. An empty field means no limit.',
+      about: 'An empty field leaves that limit as it is, and 0 removes it.',
       fields: [symbol, ...amounts, { name: 'openOrders', label: 'Open orders', kind: 'integer', isOptional: true, value: present?.openOrders }],
     }),
     action('Permission', subject, {
@@ -147,7 +156,7 @@ export async function participant(id: string, query: URLSearchParams) {
   const accounts = details.accounts.map((account) => accountRow(account, codes, symbols, shares));
   const limits = details.accounts.flatMap((account) => account.limits.map((one) => limitRow(account.id, one, symbols)));
   const limitTitles = ['Account', 'Instrument', 'Permission', ...AMOUNTS.map(([, label]) => `>${label}`), '>Open orders', ''];
-  const revoke = ({ id: key }: Key) => instruct({ title: `Revoke key ${key}`, submit: 'Revoke', about: REVOKING, path: 'keys/revoke', body: { key }, isDangerous: true });
+  const revoke = ({ id: key }: Key) => instruct({ title: `Revoke key ${key}`, submit: 'Revoke', about: REVOKING, path: 'keys/revoke', body: { key }, fields: [OTHER_KEYS], isDangerous: true });
   return [
     summary(details),
     panel('Accounts', [action('New account', undefined, { submit: 'Open', path: 'accounts', body, fields: [ACCOUNT] })], table(['Account', 'Number', 'Status', 'Holdings', ''], accounts, 'There are no accounts.')),

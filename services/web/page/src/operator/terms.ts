@@ -12,7 +12,7 @@ export type Terms = Record<(typeof SHARES)[number][0], number> & { selfTrade: st
 
 /** Without a participant they are the defaults. */
 export function termsPanel(title: string, terms: Terms, participant?: number) {
-  const shares = SHARES.map(([name, label]): Field => ({ name, label, kind: 'integer', value: terms[name], isOptional: true, hint: 'Empty for the default.' }));
+  const shares = SHARES.map(([name, label]): Field => ({ name, label, kind: 'integer', value: terms[name], isOptional: true, hint: '0 for the default.' }));
   const fields = [...shares, { name: 'selfTrade', label: 'Self-trades', options: [...SELF_TRADES], value: terms.selfTrade }];
   const row = [...SHARES.map(([name]) => quantity(terms[name])), SELF_TRADES.find(([value]) => value === terms.selfTrade)?.[1]];
   const change = action('Change', title.toLowerCase(), { path: 'customers/terms', body: { participant }, fields });

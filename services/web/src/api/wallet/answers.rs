@@ -325,15 +325,15 @@ pub(crate) struct PostingView {
     /// The amount: positive for a credit, negative for a debit or reservation.
     #[schema(format = "decimal")]
     pub(crate) amount: String,
-    /// The available balance after this posting. Absent in entries added by `include=all`.
+    /// The available balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = "decimal")]
     pub(crate) available: Option<String>,
-    /// The reserved balance after this posting. Absent in entries added by `include=all`.
+    /// The reserved balance after this posting. Absent for deposits, withdrawals and trades of numbered accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = "decimal")]
     pub(crate) withheld: Option<String>,
-    /// The total balance after this posting. Present only in entries added by `include=all`.
+    /// The total balance after this posting. Present only where `available` is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = "decimal")]
     pub(crate) balance: Option<String>,

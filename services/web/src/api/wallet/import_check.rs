@@ -89,13 +89,15 @@ pub(in crate::api) async fn check(
 ) -> Result<Response, Problem> {
     // The answer shows which names are taken, which otherwise only an attempt to open them does.
     trader.require(Scopes::TRANSFER)?;
-    let (mut query, mut fields) = (Fields::of_query(query.as_deref())?, Fields::of_body(&body)?);
-    let freshness = Freshness::read(&mut query)?;
+    let (mut parameters, mut fields) = (Fields::of_query(query.as_deref())?, Fields::of_body(&body)?);
+    let freshness = Freshness::read(&mut parameters)?;
     let (ids, names) = (list(&mut fields, "transaction_ids")?, list(&mut fields, "accounts")?);
-    query.finish().and(fields.finish())?;
+    parameters.finish().and(fields.finish())?;
     let cost = u32::try_from((ids.len() + names.len()) / ITEMS_PER_REQUEST).unwrap_or(u32::MAX);
     app.requests.charge(app.clock.now(), trader.client(), cost);
-    freshness.wait(&app, trader).await?;
+    // The guard does this only for a GET.
+    crate::api::consistency::wait(&app, trader, query.as_deref()).await?;
+    freshness.wait(&app).await?;
     let position = app.state().place.outbound;
     let found = read_files(move || Ok(look_up(&app, trader, &ids, &names).map(|found| json(&found)))).await?;
     Ok(with_position(found, position))

@@ -1,9 +1,9 @@
 //! Read consistency for the ledger API.
 //!
 //! A web node's state lags behind the log. Responses therefore report the log position that they reflect, and
-//! a client can demand a minimum position (`min_seq`) or a linearizable read (`consistent`). For the latter,
-//! the node sends a probe (a request without effect) through the log and waits until it has applied the
-//! probe's event.
+//! a client can demand a minimum position (`min_seq`). Where the loggers' word is not enough (see
+//! [`crate::api::consistency`]), the node sends a probe (a request without effect) through the log, and waits until it
+//! has applied the probe's event.
 
 use super::probes::Probe;
 use super::{requests, submit};
@@ -39,26 +39,15 @@ pub(crate) struct Freshness {
     /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
     #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     min_seq: Option<u64>,
-    /// Make the read linearizable: include every write that any node has acknowledged. Takes as long as a
-    /// write.
-    consistent: Option<bool>,
 }
 
 impl Freshness {
     pub(crate) fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        let consistent = fields.word("consistent", &[("true", true), ("false", false)])?;
-        Ok(Self { min_seq: requests::position(fields, "min_seq")?, consistent })
-    }
-
-    pub(crate) fn is_consistent(self) -> bool {
-        self.consistent == Some(true)
+        Ok(Self { min_seq: requests::position(fields, "min_seq")? })
     }
 
     /// Waits until the state is as fresh as the client has asked for.
-    pub(crate) async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
-        if self.is_consistent() {
-            catch_up(app, trader).await?;
-        }
+    pub(crate) async fn wait(self, app: &App) -> Result<(), Problem> {
         wait_for_position(app, Outbound(self.min_seq.unwrap_or(0))).await
     }
 }

@@ -135,6 +135,12 @@ pub(super) fn rejected(
             return with_detail(reason, detail);
         }
         R::AccountMoved => moved(cluster_of_account(state, operation, leg).as_deref()),
+        R::NotPermitted
+            if detail.is_none() && operation.attachments.get(AttachmentKind::ValueDate).is_some() =>
+        {
+            let text = "this key's owner may not set a value_date: an operator allows it with `lockstep ledger-rights PARTICIPANT --value-dates`. A date that is only a label belongs in metadata";
+            return Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, text).of("value_date");
+        }
         _ => with_detail(reason, detail),
     };
     if operation.attachments.get(AttachmentKind::Reverses).is_some() {

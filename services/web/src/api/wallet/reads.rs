@@ -16,7 +16,7 @@ use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::api::reads::charge_search;
-use crate::api::{Format, PageSize, csv, history_unavailable, includes_all, json};
+use crate::api::{Format, PageSize, csv, history_unavailable, includes_all_postings, json};
 use crate::app::App;
 use crate::history::LogKey;
 use crate::state::ExchangeState;
@@ -155,7 +155,7 @@ pub(in crate::api) async fn accounts(
     let prefix = fields.text("prefix")?.unwrap_or_default();
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     if let Some(moment) = moment {
         moment.wait(&app, trader).await?;
     }
@@ -236,7 +236,7 @@ pub(in crate::api) async fn account(
     let mut fields = Fields::of_query(query.as_deref())?;
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     catch_up_for(&app, trader, Some(&name)).await?;
     if let Some(moment) = moment {
         moment.wait(&app, trader).await?;
@@ -297,7 +297,7 @@ pub(in crate::api) async fn history(
     let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     wait_for_position(&app, seq.unwrap_or(Outbound(0))).await?;
     catch_up_for(&app, trader, Some(&name)).await?;
     let (account, owner, moved_to, position) = {
@@ -388,7 +388,7 @@ impl HistoryPage {
         ("account" = Option<String>, Query, description = "only those of this account"),
         ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
         ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
-        ("include" = Option<String>, Query, description = "`all` adds the deposits, withdrawals and trades of numbered accounts", pattern = "^all$"),
+        ("include" = Option<String>, Query, description = "`transfers` leaves out the deposits, withdrawals and trades of numbered accounts; default `all`", pattern = "^(all|transfers)$"),
         ("limit" = Option<u64>, Query, description = "the approximate page size; postings with the same `seq` stay on one page", minimum = 1, maximum = 1000),
         Freshness,
         ("history" = Option<String>, Query, description = "the `history` of the page or message that `after` is from", pattern = "^[0-9a-fA-F]{16}$"),
@@ -410,11 +410,11 @@ pub(in crate::api) async fn postings(
     let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
     let code = fields.number("code", 0..=u16::MAX.into())?;
     let reference = requests::reference(&mut fields)?.map(|reference| reference.bytes);
-    let has_all = includes_all(&mut fields)? && code.is_none() && reference.is_none();
+    let has_all = includes_all_postings(&mut fields)? && code.is_none() && reference.is_none();
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
     let read_in = read_history(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     catch_up_for(&app, trader, name.as_ref()).await?;
     check_not_lost(&app, trader, after.0, read_in).await?;
     let (statement, index, account, position, history) = {
@@ -468,13 +468,13 @@ pub(in crate::api) async fn transfer(
 ) -> Result<Response, Problem> {
     // Unknown parameters are ignored here for backward compatibility.
     let freshness = Freshness::read(&mut Fields::of_query(query.as_deref())?)?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     let id = requests::id("transaction_id", &asked).map_err(|_| problems::unknown_transfer())?;
     let owner = owner_of(&app.state(), trader);
     let (mut known, mut position) = find_with_position(&app, owner, id)?;
     // Catch up before reporting an unknown id. The client will conclude that the request was not executed,
     // but another node may have just acknowledged it.
-    if known.is_none() && !freshness.is_consistent() {
+    if known.is_none() {
         catch_up(&app, trader).await?;
         (known, position) = find_with_position(&app, owner, id)?;
     }
@@ -507,7 +507,7 @@ pub(in crate::api) async fn holds(
     let (name, payee) = (fields.text("account")?, fields.text("to_account")?);
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     catch_up_for(&app, trader, name.as_ref()).await?;
     catch_up_for(&app, trader, payee.as_ref()).await?;
     let (page, reader) = {

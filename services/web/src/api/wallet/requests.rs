@@ -232,7 +232,7 @@ impl PartlyParsed {
             Kind::Post => return hold_end(id, own.is_some(), HoldAction::Post, fields),
             Kind::Void => return hold_end(id, own.is_some(), HoldAction::Void, fields),
             Kind::Reverse => return reversal(fields).map(Request::Reverse),
-            Kind::Status => status(id, &mut fields)?,
+            Kind::Status => status(required()?, &mut fields)?,
             Kind::Limits => limits(&app.state(), id, &mut fields)?,
             Kind::Metadata => {
                 let describe = batch::Describe { id, account: required_account(&mut fields, "account")? };

@@ -225,7 +225,7 @@ pub(crate) struct NewStatus {
     status: StatusName,
     /// The request's id, used as its idempotency key.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
-    transaction_id: Option<String>,
+    transaction_id: String,
 }
 
 /// An account and its new status.
@@ -239,7 +239,7 @@ pub(crate) struct StatusOf {
     status: StatusName,
     /// The request's id, used as its idempotency key.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
-    transaction_id: Option<String>,
+    transaction_id: String,
 }
 
 /// New limits of a balance.

@@ -73,7 +73,7 @@ pub(in crate::api) async fn sums(
     let prefix = fields.text("prefix")?.unwrap_or_default().to_string();
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app, trader).await?;
+    freshness.wait(&app).await?;
     let owner = {
         let state = app.state();
         Some(owner_of(&state, trader)).filter(|owner| !state.wallet.custodians.contains(owner))

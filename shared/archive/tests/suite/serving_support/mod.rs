@@ -76,6 +76,7 @@ fn open(
     events_epoch.set(Some(wire::Epoch(1)));
     let settings = HistoryServerSettings {
         state: Box::new(|| None),
+        last_request: Default::default(),
         damage: Default::default(),
         cluster: wire::cluster_id("test"),
         key: at.key,

@@ -74,6 +74,7 @@ impl Model {
         }
         self.ledger.status.insert(account, (c.status, overdraft));
         self.ledger.restricted_by_owner.insert(account);
+        self.changed_statuses.insert(account);
         self.answer_change(request, account);
         Ok(())
     }
@@ -128,7 +129,7 @@ impl Model {
         }
         self.check_key(&key)?;
         self.answer_change(request, 0);
-        self.add_key(key);
+        self.add_key(Key { maker: (self.rules >= 11).then_some(request.session), ..key });
         Ok(())
     }
 

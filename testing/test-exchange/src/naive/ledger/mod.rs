@@ -8,7 +8,8 @@ mod transfers;
 use super::{Fault, Model};
 use exchange_messages::batch::{Label, LedgerRights, LinkState, NamedAccount, RecalledId, RefusalDetail};
 use exchange_messages::command::{SetAccountStatus, SetLedgerRights};
-use exchange_messages::event::{AccountStatusChanged, RejectReason};
+use exchange_messages::event::{AccountStatusChanged, CancelReason, RejectReason};
+use exchange_messages::operators::Unchanged;
 use exchange_messages::terms::{AccountStatus, Checks, Overdraft, Permission};
 use exchange_messages::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,6 +180,20 @@ impl Model {
         }
     }
 
+    /// Under rules 11: cancels the orders of the selected accounts that may not pay.
+    pub(super) fn cancel_if_restricted(&mut self, is_selected: impl Fn(u32) -> bool, reason: CancelReason) {
+        let orders = self.open_where(|o| {
+            is_selected(o.account)
+                && matches!(
+                    self.status_of(AccountId(o.account)).0,
+                    AccountStatus::Frozen | AccountStatus::ReceiveOnly
+                )
+        });
+        if self.rules >= 11 {
+            self.cancel_without_result(&orders, reason);
+        }
+    }
+
     pub(super) fn set_account_status(&mut self, c: &SetAccountStatus) -> Result<(), RejectReason> {
         let (account, status, overdraft, act) = (self.named_account(c.account), c.status, c.overdraft, c.act);
         if !self.is_account(account) {
@@ -190,7 +205,9 @@ impl Model {
         if status == AccountStatus::Closed && self.is_in_use(account.0) {
             return Err(RejectReason::AccountInUse);
         }
+        let overdraft = if self.unchanged() == 0 { overdraft } else { self.status_of(account).1 };
         self.ledger.status.insert(account.0, (status, overdraft));
+        self.cancel_if_restricted(|other| other == account.0, CancelReason::Operator);
         self.ledger.moved.remove(&account.0);
         self.ledger.restricted_by_owner.remove(&account.0);
         self.announce(AccountStatusChanged { account, status, overdraft, reserved: [0; 2], act });
@@ -262,12 +279,19 @@ impl Model {
     }
 
     pub(super) fn set_ledger_rights(&mut self, c: &SetLedgerRights) -> Result<(), RejectReason> {
-        if c.rights.bits >= if self.rules >= 10 { 16 } else { 8 } {
+        let before = self.ledger.rights.get(&{ c.participant }.0).map_or(0, |rights| rights.bits);
+        let source = |bit: u8| if self.unchanged() & bit == 0 { c.rights.bits } else { before };
+        let rights = LedgerRights { bits: (0..8).map(|place| source(1 << place) & 1 << place).sum() };
+        if rights.bits >= if self.rules >= 10 { 16 } else { 8 } {
             return Err(RejectReason::OutOfRange);
         }
         self.announce_participant(c.participant, c.act)?;
-        self.ledger.rights.insert({ c.participant }.0, c.rights);
+        self.ledger.rights.insert({ c.participant }.0, rights);
         Ok(())
+    }
+
+    fn unchanged(&self) -> u8 {
+        self.attached.get().value().filter(|_| self.rules >= 11).map_or(0, |Unchanged(bits)| bits)
     }
 
     // §5: room.

@@ -225,6 +225,12 @@ impl Model {
         if in_order.is_some() && !is_stopped {
             self.ledger.passed_batches.insert({ c.session }.0, c.token);
         }
+        for account in std::mem::take(&mut self.changed_statuses) {
+            self.cancel_if_restricted(
+                |other| other == account,
+                exchange_messages::event::CancelReason::MassCancel,
+            );
+        }
     }
 
     pub(in crate::naive) fn recall_ids(&mut self) {
@@ -403,6 +409,15 @@ impl Model {
         }
         if is_stopped {
             return Err((0, RefusalDetail::OverQuota.into()));
+        }
+        let has_idle_date = |request: &Request<'_>| {
+            matches!(request.body, Body::Operation(o) if o.attachments.get(AttachmentKind::ValueDate).is_some() && !o.is_of_payments())
+                && request.partner().is_none()
+                && request.rebook().is_none()
+                && !self.has_right(request.participant, exchange_messages::batch::LedgerRights::VALUE_DATES)
+        };
+        if let Some(at) = chain.iter().position(has_idle_date).filter(|_| self.rules >= 11) {
+            return Err((at, RejectReason::NotPermitted.into()));
         }
         let Some(at) = chain.iter().position(|request| !request.is_always_allowed()) else { return Ok(()) };
         if self.participants.get(&chain[at].participant) == Some(&true) {

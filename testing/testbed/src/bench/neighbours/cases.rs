@@ -11,8 +11,8 @@ pub(super) const SYMBOL: &str = "XBT-USD";
 const BID: &str = r#""symbol":"XBT-USD","side":"buy","price":"1.00","quantity":"0.0002""#;
 /// A trade with itself, above all other orders.
 pub(super) const TRADE: [&str; 2] = [
-    r#"{"symbol":"XBT-USD","side":"sell","price":"200.00","quantity":"0.0001"}"#,
-    r#"{"symbol":"XBT-USD","side":"buy","price":"200.00","quantity":"0.01","timeInForce":"immediateOrCancel"}"#,
+    r#"{"symbol":"XBT-USD","side":"sell","price":"200.00","quantity":"0.0001","clientOrderId":"$unique"}"#,
+    r#"{"symbol":"XBT-USD","side":"buy","price":"200.00","quantity":"0.01","timeInForce":"immediateOrCancel","clientOrderId":"$unique"}"#,
 ];
 pub(super) const PAYMENT: &str =
     r#""from_account":"$me","to_account":"$me:0","currency":"USD","amount":"0.01""#;
@@ -109,7 +109,8 @@ fn trade() -> Vec<Step> {
 }
 
 fn writes() -> Vec<(&'static str, Vec<Step>)> {
-    let (bid, smaller) = (|| step("POST", "order", BID), r#""quantity":"0.0001""#);
+    let (bid, smaller) =
+        (|| step("POST", "order", &format!(r#"{BID},"clientOrderId":"$unique""#)), r#""quantity":"0.0001""#);
     let named = "order/byClientOrderId/c$n";
     let pay = |path: &str| step("POST", path, &format!(r#"{PAYMENT},"transaction_id":"t$n""#));
     let transfer = |at| format!(r#"{{"transfer":{{{PAYMENT},"transaction_id":"t$n-{at}"}}}}"#);
@@ -179,7 +180,9 @@ pub(super) fn all() -> Vec<Case> {
     let by_both_ids = vec![step("GET", "order/byClientOrderId/open-0", ""), step("GET", "order/$id", "")];
     cases.push(case("order/ID", true, by_both_ids, None));
     cases.extend(writes().into_iter().map(|(name, steps)| case(name, false, steps, None)));
-    let order = format!(r#"{{"token":"$token","place":{{{BID},"timeInForce":"immediateOrCancel"}}}}"#);
+    let order = format!(
+        r#"{{"token":"$token","place":{{{BID},"timeInForce":"immediateOrCancel","clientOrderId":"$unique"}}}}"#
+    );
     cases.push(case("orders over WebSockets", false, Vec::new(), Some(Messages::Order(order))));
     cases.extend(CHANNELS.map(|(channel, fields)| {
         let subscription = Messages::Subscription(format!(r#"{{"subscribe":"{channel}"{fields}}}"#));

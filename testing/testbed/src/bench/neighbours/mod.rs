@@ -79,7 +79,7 @@ impl Trader<'_> {
     fn trade(&mut self) -> anyhow::Result<f64> {
         let (clock, mut connection) = (self.clock, self.customer.connect(0)?);
         let order =
-            json!({ "symbol": SYMBOL, "side": "buy", "price": "100.00", "quantity": "0.0001" }).to_string();
+            json!({ "symbol": SYMBOL, "side": "buy", "price": "100.00", "quantity": "0.0001", "clientOrderId": "$unique" }).to_string();
         let (began, mut open, mut took) = (clock.now(), None, Vec::new());
         for number in 0..(self.args.rate * self.args.millis / 1_000).max(1).next_multiple_of(2) {
             let due = began.saturating_add(Nanos(number * Nanos::SECOND.0 / self.args.rate));

@@ -32,6 +32,16 @@ pub(super) struct Installation {
     directory: TempDir,
 }
 
+/// The entries of an array of tables.
+fn entries<'a>(settings: &'a mut Table, name: &str) -> impl Iterator<Item = &'a mut Table> + use<'a> {
+    settings
+        .get_mut(name)
+        .and_then(toml::Value::as_array_mut)
+        .into_iter()
+        .flatten()
+        .filter_map(toml::Value::as_table_mut)
+}
+
 impl Installation {
     /// Unpacks the sample in the directory `sample`, and moves its addresses to free ports.
     pub(super) fn unpack(sample: &Path, program: &str) -> Self {
@@ -54,6 +64,7 @@ impl Installation {
             directory,
         };
         installation.move_to_free_ports();
+        installation.take_upgrade_steps();
         installation
     }
 
@@ -79,6 +90,28 @@ impl Installation {
             }
             std::fs::write(self.path(file), settings.to_string()).unwrap();
         }
+    }
+
+    /// Adds the keys that the changelog requires of a market, with the values that were the defaults.
+    fn take_upgrade_steps(&self) {
+        if !self.path("cluster.toml").exists() {
+            return;
+        }
+        let mut settings = self.settings("cluster.toml");
+        let mut has_itch = false;
+        for node in entries(&mut settings, "node").filter(|node| node["role"].as_str() == Some("publisher")) {
+            has_itch |= node.entry("feed_format").or_insert("itch".into()).as_str() == Some("itch");
+        }
+        for instrument in entries(&mut settings, "instrument").filter(|_| has_itch) {
+            instrument.entry("band_high").or_insert("40000".into());
+        }
+        if settings.contains_key("instrument") {
+            for participant in entries(&mut settings, "participant") {
+                participant.entry("self_trade").or_insert("allow".into());
+            }
+            settings.entry("calendar").or_insert(toml::toml!(by_hand = true).into());
+        }
+        std::fs::write(self.path("cluster.toml"), settings.to_string()).unwrap();
     }
 
     fn command(&self, line: &str) -> Command {

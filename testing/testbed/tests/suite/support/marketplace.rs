@@ -221,7 +221,8 @@ impl Marketplace {
     }
 
     pub(crate) fn set_overdraft(&self, account: &str, is_allowed: bool) {
-        let (number, flag) = (self.open_account(0, account), if is_allowed { " --overdraft" } else { "" });
+        let (number, flag) =
+            (self.open_account(0, account), if is_allowed { " --overdraft" } else { " --no-overdraft" });
         self.hosts.console(&format!("account {number} open{flag} --by test --why test --yes"));
         let path = format!("/v1/wallet/accounts/{account}");
         wait::until(account, || self.wallets[0].get(&path).body["overdraft"] == is_allowed);

@@ -35,6 +35,15 @@ pub(crate) struct HttpClient {
     pub(crate) token: Option<String>,
 }
 
+/// Gives an order a new id unless it has one, and returns whether it did.
+fn give_id(order: &mut Value) -> bool {
+    let Some(order) = order.as_object_mut().filter(|order| !order.contains_key("clientOrderId")) else {
+        return false;
+    };
+    order.insert("clientOrderId".to_owned(), format!("{:016x}", rand::random::<u64>()).into());
+    true
+}
+
 impl HttpClient {
     pub(crate) fn get(&self, path: &str) -> Response {
         self.request_when_current("GET", path, "")
@@ -76,6 +85,33 @@ impl HttpClient {
     }
 
     pub(crate) fn try_with_header(
+        &self,
+        method: &str,
+        path: &str,
+        extra: Option<(&str, &str)>,
+        body: &str,
+    ) -> std::io::Result<Response> {
+        let has_key = extra.is_some_and(|(name, _)| name == "Idempotency-Key");
+        let mut request = serde_json::from_str::<Value>(body).unwrap_or_default();
+        let orders: Vec<_> = match path {
+            "/v1/order" if !has_key => vec![&mut request],
+            "/v1/order/batch" => {
+                let all = request.get_mut("requests").and_then(Value::as_array_mut).into_iter().flatten();
+                all.filter_map(|request| request.get_mut("place")).collect()
+            }
+            _ => Vec::new(),
+        };
+        let is_changed = orders.into_iter().fold(false, |any, order| give_id(order) | any);
+        self.try_verbatim(
+            method,
+            path,
+            extra,
+            &if is_changed { request.to_string() } else { body.to_owned() },
+        )
+    }
+
+    /// Unlike the other methods, it gives no id to an order that lacks one.
+    pub(crate) fn try_verbatim(
         &self,
         method: &str,
         path: &str,
@@ -133,6 +169,8 @@ impl WebSocketClient {
     }
 
     pub(crate) fn send(&mut self, message: &Value) {
+        let mut message = message.clone();
+        message.get_mut("place").map(give_id);
         self.0.send(Message::text(message.to_string())).expect("the web node reads");
     }
 

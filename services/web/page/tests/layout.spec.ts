@@ -13,7 +13,7 @@ for (const colorScheme of ['light', 'dark'] as const) {
     await page.emulateMedia({ colorScheme });
     await open(page, address);
     // Orders of every type, one of which the exchange refuses.
-    const bid = Number(await page.locator('#ladder .bid').first().getAttribute('data-price'));
+    const bid = Number(await page.locator('#ladder .bid:enabled').first().getAttribute('data-price'));
     for (const [type, price, stopPrice, quantity] of [
       ['Stop limit', bid + 6, bid + 5, '120'],
       ['Limit', bid - 3, undefined, '1000'],

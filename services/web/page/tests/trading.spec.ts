@@ -5,7 +5,7 @@ import { expect, open, processes, test } from './demo';
 
 /** A price at which a buy order rests: so far below the best bid that the flow does not reach it. */
 async function restingPrice(page: Page, below: number) {
-  const best = await page.locator('#ladder .bid').first().getAttribute('data-price');
+  const best = await page.locator('#ladder .bid:enabled').first().getAttribute('data-price');
   return (Number(best) - below).toFixed(2);
 }
 

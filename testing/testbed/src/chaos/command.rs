@@ -220,18 +220,28 @@ impl ChaosArgs {
         let guests = usize::from(self.other_binaries.is_none() && self.scenario != Scenario::Upgrade);
         let plan = LocalPlan { aeron: transport.driver_directory(), guests, ..self.plan(in_lab)? };
         if let Some(directory) = &self.describe {
-            plan.write(directory)?;
+            self.write_plan(&plan, directory)?;
             return Ok(());
         }
         let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
         let directory = RunDirectory::create(self.keep.as_deref(), "lockstep-chaos-")?;
         let configuration = match &self.config {
             Some(config) => Configuration::load(config)?,
-            None => Configuration::load(&plan.write(directory.path())?)?,
+            None => Configuration::load(&self.write_plan(&plan, directory.path())?)?,
         };
         let mut out = launcher::stdout();
         let judged = self.run_on(&configuration, in_lab, directory.path(), &shutdown, &mut out);
         directory.finish(judged, &mut out)
+    }
+
+    /// Writes the configuration. Release 0.6.0 lacks two of its values, so it gets the nearest ones that it has.
+    fn write_plan(&self, plan: &LocalPlan, directory: &Path) -> anyhow::Result<PathBuf> {
+        let path = plan.write(directory)?;
+        if self.other_binaries.is_some() {
+            let text = std::fs::read_to_string(&path)?.replace("by_hand = true", "zone = \"UTC\"");
+            std::fs::write(&path, text.replace("corridor = \"none\"", "corridor = \"100%\""))?;
+        }
+        Ok(path)
     }
 
     fn run_on(

@@ -88,7 +88,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             log_rate_limit: LogRateLimit::default(),
             last_request: Arc::default(),
         };
-        // The end of the log is no earlier than its last request.
+        // After a restart, the last frame other than a tick is unknown. The log's end is a safe upper bound for it.
         frames.last_request.set(frames.last());
         frames
     }

@@ -31,7 +31,8 @@ impl Venue {
 #[derive(Clone, Copy, Debug)]
 pub struct ItchRange {
     terms: InstrumentTerms,
-    /// Prices are divided by this, because the tick makes their last decimals zero.
+    /// The feed divides prices by this power of ten to get four decimals. It is 1 if they have at most four, or if
+    /// the tick needs more.
     divisor: i64,
 }
 

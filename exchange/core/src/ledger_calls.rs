@@ -94,7 +94,7 @@ impl Exchange {
         command: &SetAccountStatus,
         context: &mut CommandContext<'_>,
     ) {
-        // The orders go first, because the audit trail reads the command's last event.
+        // The audit trail describes a command by its last event, so cancel the orders before the status changes.
         if command.status.is_restricted() {
             let account = self.ledger.named_account(command.account, context.attachments);
             self.cancel_orders_of_account(account, CancelReason::Operator, context);

@@ -102,7 +102,8 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     let (was, is) = (before.terms, body.order.terms);
     check_range(&body.order)?;
     let kept = |terms: &Terms| (terms.instrument, terms.side, terms.order_type, terms.min_qty);
-    // Only a trigger keeps the ClOrdID. A stop-loss at the market then turns its order into a stop order.
+    // A client's replace always changes the ClOrdID, so an unchanged one means that a stop-loss has triggered. Only
+    // then may a limit order become a stop order.
     let becomes_stop = { body.order.cl_ord_id } == { before.cl_ord_id }
         && (was.order_type, is.order_type) == (OrderType::Limit, OrderType::Stop);
     let was = if becomes_stop { Terms { order_type: OrderType::Stop, ..was } } else { was };

@@ -201,7 +201,7 @@ impl ExchangeState {
         self.wallet.value_dates.save(to);
         self.ledger.contracts.save(to);
         self.positions.save(to);
-        // 0.6.0 rejects a longer checkpoint, and must read this one until a rollback is no longer possible.
+        // Release 0.6.0 rejects trailing bytes. Append this only under rules 11, after which no rollback is possible.
         if self.rules.has_general_halts() {
             self.executed.earlier.save(to);
         }

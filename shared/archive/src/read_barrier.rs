@@ -170,7 +170,7 @@ fn ask(shared: &Shared, logger: usize, mut client: StateClient, on_verdict: impl
         }
         let round = rounds.wanted;
         drop(rounds);
-        // The logger closes a connection that has been idle for long, so a first failure says nothing.
+        // Loggers close idle connections, so retry once on a new connection before counting a failure.
         let is_connected = client.is_connected();
         let answer = client
             .ask_last_request()

@@ -135,7 +135,7 @@ impl Exchange {
             if best.is_none() || { trail.tick } == Price(0) {
                 trail.tick = table.tick_at(last);
             }
-            // A bust can take away the only trade, after which an open order still has a price to follow.
+            // Busting the only trade leaves no last price. An open trailing stop still has the best price that it has seen.
             let has_price = last != Price(0) || best.is_some() && self.rules.replaces_any_stop();
             let first =
                 trail.first_stop_price(terms.side, best.unwrap_or(last), &table).filter(|_| has_price);
@@ -345,7 +345,8 @@ impl Exchange {
         let is_continuous = instrument.market.phase == Phase::Continuous;
         let mut terms = stop_loss.as_stop(order.terms());
         order.limit = checks::worst_price(instrument, &terms);
-        // A buy has reserved funds at the highest of its prices, so none of these needs more.
+        // On entry, a buy reserved funds at the highest of its limit, stop price and second limit. Changing to one
+        // of those prices can therefore only release funds.
         let funded_at = match (checks::is_unpriced(&terms), terms.side) {
             (true, Side::Buy) if is_continuous => Price(0),
             (true, Side::Buy) => terms.stop_price,

@@ -111,7 +111,7 @@ impl Keys {
     /// The keys that `key` has made, directly or through others, in id order.
     fn descendants(&self, key: SessionId) -> BTreeSet<SessionId> {
         let mut found = BTreeSet::new();
-        // A key's id is higher than its maker's.
+        // A key is created after the key that made it, so one pass in id order finds every generation.
         for (id, Key { maker, .. }) in self.iter().skip(place(key)) {
             if maker.is_some_and(|maker| maker == key || found.contains(&maker)) {
                 found.insert(id);
@@ -261,7 +261,7 @@ impl Exchange {
             _ => keys.descendants(key),
         };
         others.retain(|other| *other != key && keys.get(*other).is_some_and(|it| it.state.is_revoked == 0));
-        // The named key comes last, because the audit trail reads the command's last event.
+        // The audit trail describes a command by its last event, so revoke the key that the operator named last.
         for key in others.into_iter().chain([key]) {
             self.sessions.keys.revoke(key).expect("it was just found");
             self.sessions.announce_key(key, context.events);

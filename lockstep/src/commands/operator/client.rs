@@ -95,7 +95,8 @@ impl ExchangeClient for InstructionClient {
             }
         }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)?;
-        // The next command of a script may read a contract's symbol, or the terms that it does not name, from the log.
+        // Commands look up contracts and current terms in a logger's synced events. Wait for the sync, or the next
+        // command of a script would see the state from before this one.
         let kind = Frame::read(&executed.frame)?.header().kind;
         let has_terms =
             [CommandKind::SetMarket, CommandKind::SetLead, CommandKind::SetLimits].map(|it| it as u8);

@@ -380,7 +380,7 @@ impl Action for SetPriceBands {
         if high != Price(0) && low > high {
             return Err(invalid("low", "low must not be above high"));
         }
-        // A contract's cap limits its prices.
+        // A contract needs no upper band: its cap was checked against the feed when it was listed.
         if let Some(range) = ItchRange::of(&context.admin.app.configuration, &terms)
             && !{ terms.instrument }.is_contract()
         {

@@ -58,7 +58,7 @@ impl ConsistentReads {
 /// Waits until a read with this query may be served.
 pub(super) async fn wait(app: &App, trader: Trader, query: Option<&str>) -> Result<(), Problem> {
     let mut fields = Fields::of_query_where(query, |name| name == PARAMETER)?;
-    // Below the floor no client can write, and no probe can be sent.
+    // While the rules are too old to serve clients, no client can write, and the fallback probe would be refused.
     let is_wanted = fields.word(PARAMETER, &[("true", true), ("false", false)])? != Some(false)
         && app.state().rules.serves_clients();
     if !is_wanted || app.consistent_reads.wait(app).await { Ok(()) } else { catch_up(app, trader).await }

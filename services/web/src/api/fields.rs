@@ -40,7 +40,7 @@ pub(crate) struct Fields(Object);
 impl Fields {
     /// Parses the query string of a URL.
     pub(crate) fn of_query(query: Option<&str>) -> Result<Self, Problem> {
-        // The guard has read this one.
+        // `consistent` is handled before the handler runs, and must not be rejected as an unknown field.
         Self::of_query_where(query, |name| name != super::consistency::PARAMETER)
     }
 

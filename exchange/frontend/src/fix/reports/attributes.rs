@@ -26,7 +26,8 @@ pub(super) fn write(
     is_copy: bool,
 ) {
     let attributes = OrderAttributes::of(attached);
-    // A stop-loss that has triggered at the market is a stop order, whose terms have that field.
+    // Once a stop-loss has triggered at the market, its order has the type Stop, and the caller has already written
+    // StopPx (99). Writing it here too would duplicate the tag.
     if let (OrderType::Limit, Some(StopLoss { stop_price, .. })) = (terms.order_type, attributes.stop_loss())
     {
         f.decimal(tags::STOP_PX, stop_price.0, decimals.price);

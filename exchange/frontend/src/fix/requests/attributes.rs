@@ -71,7 +71,8 @@ pub(super) fn read(
     }
     let unsupported = |text: String| Ok(Err((RejectReason::UnsupportedOrder, text)));
     let purpose = if is_replace(message) { Purpose::Replace } else { Purpose::New };
-    // Reports show a stop-loss in StopPx, so a client may change it there. Some clients fill unused prices with zeros.
+    // Execution reports show a limit order's stop-loss in StopPx (99), so a replace may move it through that tag.
+    // A zero counts as absent, because some clients send zeros in unused price tags.
     let has_stop_px =
         message.get(tags::STOP_PX).is_some_and(|text| text.iter().any(|byte| !b"0.".contains(byte)));
     if has_stop_px && purpose == Purpose::Replace && terms.order_type == OrderType::Limit {

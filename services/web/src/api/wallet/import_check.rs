@@ -95,7 +95,7 @@ pub(in crate::api) async fn check(
     parameters.finish().and(fields.finish())?;
     let cost = u32::try_from((ids.len() + names.len()) / ITEMS_PER_REQUEST).unwrap_or(u32::MAX);
     app.requests.charge(app.clock.now(), trader.client(), cost);
-    // The guard does this only for a GET.
+    // This read is a POST, and only a GET is made consistent before its handler runs.
     crate::api::consistency::wait(&app, trader, query.as_deref()).await?;
     freshness.wait(&app).await?;
     let position = app.state().place.outbound;

@@ -326,6 +326,7 @@ fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
         (key.session.id, (participant != ParticipantId(0)).then_some(participant))
     });
     let mut state = ExchangeState::new(&limits(&started.description)).with_traders(traders);
+    state.participants.extend(crate::webhooks::participants(&started.description));
     state.own_tokens =
         keys.all().map(|key| (key.hash(), (key.session.id, key.session.participant))).collect();
     state.serves_customers = keys.trusted.is_some();

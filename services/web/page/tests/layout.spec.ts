@@ -12,20 +12,24 @@ for (const colorScheme of ['light', 'dark'] as const) {
   test(`every view is whole and readable, ${colorScheme}`, async ({ page, address }) => {
     await page.emulateMedia({ colorScheme });
     await open(page, address);
-    // Orders of every type, one of which the exchange refuses.
-    const bid = Number(await page.locator('#ladder .bid:enabled').first().getAttribute('data-price'));
-    for (const [type, price, stopPrice, quantity] of [
-      ['Stop limit', bid + 6, bid + 5, '120'],
-      ['Limit', bid - 3, undefined, '1000'],
-      ['Market', undefined, undefined, '2'],
-      ['Limit', bid - 3.005, undefined, '10'],
+    // Orders of every type, with their prices' distances from the best bid. The exchange refuses the last.
+    for (const [type, price, stopPrice, quantity, answer] of [
+      ['Stop limit', 6, 5, '120', /good/],
+      ['Limit', -3, undefined, '1000', /good/],
+      ['Market', undefined, undefined, '2', /good|bad/],
+      ['Limit', -3.005, undefined, '10', /bad/],
     ] as const) {
-      await page.getByRole('radio', { name: type, exact: true }).check();
-      if (price) await page.locator('#ticket [name=price]').fill(price.toFixed(3).replace(/0$/, ''));
-      if (stopPrice) await page.locator('#ticket [name=stopPrice]').fill(stopPrice.toFixed(2));
-      await page.locator('#ticket [name=quantity]').fill(quantity);
-      await page.locator('#place').click();
-      await expect(page.locator('#answer')).toHaveClass(/good|bad/);
+      // A busy machine can make an order too old, but the views below need open ones.
+      await expect(async () => {
+        const bid = Number(await page.locator('#ladder .bid:enabled').first().getAttribute('data-price'));
+        await page.getByRole('radio', { name: type, exact: true }).check();
+        if (price) await page.locator('#ticket [name=price]').fill((bid + price).toFixed(3).replace(/0$/, ''));
+        if (stopPrice) await page.locator('#ticket [name=stopPrice]').fill((bid + stopPrice).toFixed(2));
+        await page.locator('#ticket [name=quantity]').fill(quantity);
+        await page.locator('#place').click();
+        await expect(page.locator('#place')).toBeEnabled();
+        await expect(page.locator('#answer')).toHaveClass(answer, { timeout: 5_000 });
+      }).toPass({ timeout: 180_000 });
     }
     for (const width of SCREENS) {
       await page.setViewportSize({ width, height: 1000 });
@@ -60,5 +64,7 @@ for (const colorScheme of ['light', 'dark'] as const) {
     }
     await page.evaluate(() => (location.hash = 'trade'));
     await page.getByRole('button', { name: 'Cancel all' }).click();
+    // Otherwise the request could end with the page, or cancel the next test's orders.
+    await expect(page.getByRole('button', { name: /^Change/ })).toHaveCount(0);
   });
 }

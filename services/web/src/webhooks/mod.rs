@@ -20,11 +20,22 @@ pub(crate) use messages::{Webhook, describe};
 
 use crate::app::App;
 use anyhow::Context;
+use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::ParticipantId;
 use http_common::client::HttpClient;
+use node::Configuration;
 use node::metrics::Metrics;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
+
+/// The participants with a webhook, whose history the node must keep even if it has none of their keys. It is [`start`]
+/// that reports an invalid file.
+pub(crate) fn participants(configuration: &Configuration) -> Vec<ParticipantId> {
+    let file = configuration.venue().web.webhooks.as_ref();
+    let receivers = file.and_then(|file| receivers::parse(&secrets::read(file).ok()?, configuration).ok());
+    receivers.into_iter().flatten().map(|receiver| receiver.participant).collect()
+}
 
 /// Starts a task for each receiver in the file. `data` is the node's directory.
 ///

@@ -262,13 +262,8 @@ fn every_rejection_names_its_request() {
         (json!({ "request": "misspelt", "plcae": {} }), 400),
         (json!({ "request": "channel", "subscribe": "book", "symbol": "GONE" }), 404),
     ] {
-        let mut answer = Value::Null;
-        // On a busy machine, the node can lose touch with the loggers for a moment.
-        wait::until("the web node is current", || {
-            stream.send(&request);
-            answer = stream.receive();
-            answer["error"]["code"] != "notCurrent"
-        });
+        stream.send(&request);
+        let answer = stream.receive();
         assert_eq!(
             (&answer["request"], &answer["status"]),
             (&request["request"], &json!(status)),

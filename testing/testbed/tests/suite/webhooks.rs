@@ -153,7 +153,9 @@ fn postings_arrive_in_order_through_failures_of_receivers_web_nodes_and_history(
         .map(|(account, amount)| json!({ "account": account, "amount": amount }));
     execute(&client, "transfers", &json!({ "legs": legs, "currency": "USD", "transaction_id": "legs" }));
     receiver.wait_for("legs", 2);
-    assert_eq!(receiver.messages().last().unwrap().len(), 3, "all legs are in one message");
+    let (messages, attempts) = (receiver.messages(), receiver.attempts());
+    assert_eq!(attempts.len(), 2 * messages.len(), "web-2 has no key of the owner, but its deposits too");
+    assert_eq!(messages.last().unwrap().len(), 3, "all legs are in one message: {attempts:#?}");
     running.cluster.stop_node("web-2").unwrap();
 
     // A message is retried, later ones wait for it, and a restart continues with it.

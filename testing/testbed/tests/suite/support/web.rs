@@ -174,12 +174,16 @@ impl WebSocketClient {
         self.0.send(Message::text(message.to_string())).expect("the web node reads");
     }
 
-    /// Waits for the next message.
+    /// Waits for the next message. On a busy machine a web node can be behind at any moment. It then says so in answer to a
+    /// subscription, and answers it again later, so that notice is skipped.
     pub(crate) fn receive(&mut self) -> Value {
         // Pings keep the socket's timeout from expiring.
         for _ in 0..MAX_PINGS {
             if let Message::Text(text) = self.0.read().expect("a message arrives") {
-                return serde_json::from_str(&text).expect("messages are JSON");
+                let message: Value = serde_json::from_str(&text).expect("messages are JSON");
+                if message["subscribe"].is_null() || message["error"]["code"] != "notCurrent" {
+                    return message;
+                }
             }
         }
         panic!("only pings arrive");

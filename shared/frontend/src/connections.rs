@@ -226,7 +226,15 @@ impl ClientConnections {
         mut handle: impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
     ) -> anyhow::Result<usize> {
         self.now = now;
-        let mut work = self.poll_sockets()?;
+        // After a stall, this cycle's sample must cover every socket that has received bytes meanwhile. What the
+        // thread knows of their readiness dates from before the stall.
+        let mut work = if self.sample_timer.has_stalled(now) {
+            self.poll_all_sockets()?
+        } else if readiness::may_be_readable(self.descriptor()) {
+            self.poll_sockets()?
+        } else {
+            0
+        };
         for listener in 0..self.listeners.len() {
             work += self.accept(listener, &mut handle);
         }
@@ -305,12 +313,15 @@ impl ClientConnections {
         }
     }
 
+    /// Handles the readiness of every socket, however many there are.
+    fn poll_all_sockets(&mut self) -> anyhow::Result<usize> {
+        let rounds = (self.connections.len() + self.listeners.len()) / EVENTS_PER_CYCLE;
+        (0..=rounds).map(|_| self.poll_sockets()).sum()
+    }
+
     /// Handles pending readiness events without blocking. Returns how many there were.
     fn poll_sockets(&mut self) -> anyhow::Result<usize> {
         let descriptor = self.descriptor();
-        if !readiness::may_be_readable(descriptor) {
-            return Ok(0);
-        }
         let mut events = std::mem::replace(&mut self.events, Events::with_capacity(0));
         match self.poll.poll(&mut events, Some(Duration::ZERO)) {
             Ok(()) => {}
@@ -743,6 +754,28 @@ mod tests {
         };
         connections.poll(Nanos::from_millis(3_000), note).unwrap();
         assert_eq!(wait, Some(Nanos::from_millis(2_900)));
+    }
+
+    #[test]
+    fn bytes_that_arrive_during_a_stall_count_from_its_start_although_the_sockets_were_drained() {
+        let (mut connections, address) = listening(LIMITS);
+        let mut client = std::net::TcpStream::connect(address).unwrap();
+        let mut connection = None;
+        while connection.is_none() {
+            connections.poll(Nanos(0), |_, id, _| connection = Some(id)).unwrap();
+        }
+        readiness::watch(connections.descriptor());
+        connections.poll(Nanos::from_millis(100), |_, _, _| {}).unwrap();
+        client.write_all(b"order").unwrap();
+        let socket = connections.connections.get_mut(&connection.unwrap()).unwrap().stream.socket();
+        while socket.peek(&mut [0]).is_err() {}
+        let mut wait = None;
+        let note = |connections: &mut ClientConnections, _, _: ClientEvent<'_>| {
+            wait = Some(connections.socket_wait());
+        };
+        connections.poll(Nanos::from_millis(6_000), note).unwrap();
+        readiness::unwatch(connections.descriptor());
+        assert_eq!(wait, Some(Nanos::from_millis(5_900)));
     }
 
     #[test]

@@ -23,11 +23,17 @@ pub(crate) struct SampleTimer {
 }
 
 impl SampleTimer {
+    /// Whether the process has stalled since the last poll.
+    pub(crate) fn has_stalled(&self, now: Nanos) -> bool {
+        self.last_poll.is_some_and(|last| now.since(last) > MAX_POLL_INTERVAL)
+    }
+
     /// Returns `None` until the sockets are due to be sampled, and then the arrival time to record for the bytes
     /// received since the last sample. That is normally `now`. If the process has stalled, it is the start of
     /// the stall, because rejecting a recent order does less harm than executing an old one.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<Nanos> {
-        let stalled_at = self.last_poll.replace(now).filter(|last| now.since(*last) > MAX_POLL_INTERVAL);
+        let has_stalled = self.has_stalled(now);
+        let stalled_at = self.last_poll.replace(now).filter(|_| has_stalled);
         if now < self.due {
             return None;
         }

@@ -33,17 +33,17 @@ fn seconds_ahead(hosts: &Hosts, host: usize, name: &str) -> i64 {
 fn check_that_only_old_orders_expire(hosts: &Hosts, host: usize, name: &str) {
     let mut client = hosts.client(host);
     let pause = hosts.configuration.timing.max_order_age.saturating_add(Nanos::SECOND);
-    // The gateway itself may reject an order just after the pause, so there are several attempts.
-    let has_expired = (0..10).any(|attempt| {
+    for attempt in 0..2 {
         client.order_until(&format!("{name}-fresh-{attempt}-"), |report| report.contains("|150=0|"));
         let old = format!("{name}-old-{attempt}");
         hosts.signal(host, Signal::STOP);
         client.order(&old);
         std::thread::park_timeout(Duration::from_nanos(pause.0));
         hosts.signal(host, Signal::CONT);
-        client.take_message(|message| message.contains(&format!("|11={old}|"))).contains("|58=too old")
-    });
-    assert!(has_expired);
+        // The gateway itself may reject the order just after the pause, before the engine can call it too old.
+        let report = client.take_message(|message| message.contains(&format!("|11={old}|")));
+        assert!(report.contains("|150=8|"), "{report}");
+    }
 }
 
 #[test]

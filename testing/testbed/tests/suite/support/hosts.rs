@@ -5,7 +5,7 @@ use super::lockstep;
 use exchange_config::ExchangeConfiguration as _;
 use launcher::{LocalPlan, Shape, metrics};
 use node::{Configuration, FoundingOrder};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -167,7 +167,13 @@ impl Hosts {
     }
 
     pub(crate) fn signal(&self, host: usize, signal: Signal) {
-        kill_process(Pid::from_child(&self.processes[&host]), signal).unwrap();
+        let process = Pid::from_child(&self.processes[&host]);
+        kill_process(process, signal).unwrap();
+        // The threads of a process stop a moment after the signal, and could still read what the test sends next.
+        if signal == Signal::STOP {
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            waitid(WaitId::Pid(process), options).unwrap();
+        }
     }
 
     /// Waits until a process has ended.

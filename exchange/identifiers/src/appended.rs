@@ -19,6 +19,7 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::io;
 use std::sync::Arc;
+use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 const MAGIC: [u8; 8] = *b"LSIDAPP\n";
@@ -106,6 +107,8 @@ pub(crate) struct AppendedIds<F> {
     owners: Arc<HashMap<IdOwner, Arc<Vec<Group>>, FxBuildHasher>>,
     ids: u64,
     memory: usize,
+    /// A hash of all chunks' directories, which tells this file from any other of the same name.
+    pub(crate) fingerprint: u64,
 }
 
 impl<F> Clone for AppendedIds<F> {
@@ -119,7 +122,7 @@ impl<F: IdFile> AppendedIds<F> {
     /// Starts an empty file, without touching the disk.
     pub(crate) fn new(number: u32, kind: IdKind) -> Self {
         let (unwritten, owners) = Default::default();
-        Self { number, kind, file: None, length: 0, unwritten, owners, ids: 0, memory: 0 }
+        Self { number, kind, file: None, length: 0, unwritten, owners, ids: 0, memory: 0, fingerprint: 0 }
     }
 
     /// Loads the directories in the first `length` bytes of a file. Blocks are verified only when read.
@@ -150,6 +153,7 @@ impl<F: IdFile> AppendedIds<F> {
 
     /// Adds the blocks of the chunk that starts at `self.length`, and advances the length past that chunk.
     fn add_directory(&mut self, mut directory: &[u8]) -> io::Result<()> {
+        self.fingerprint = XxHash3_64::oneshot_with_seed(self.fingerprint, directory);
         let mut offset = self.length + (HEADER_LEN + directory.len()) as u64;
         while !directory.is_empty() {
             let (owner, block) = Block::read(self.kind, &mut directory, offset)?;

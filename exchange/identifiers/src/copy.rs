@@ -6,9 +6,11 @@
 //! those files form a consistent index, even though the gateway keeps writing.
 
 use crate::appended::AppendedIds;
-use crate::index::{NEW_STATE, STATE, file_name};
+use crate::binding::{self, BINDING, Digest};
+use crate::index::{STATE, file_name};
 use crate::run::Run;
 use crate::state::{AppliedEvents, SavedState};
+use crate::storage::replace;
 use crate::{Directory, DiskFile, IdFile, IdStorage};
 use std::fs::File;
 use std::io;
@@ -74,7 +76,7 @@ fn failed(path: PathBuf) -> impl FnOnce(io::Error) -> CopyError {
 /// The source has no index, the destination is in use, or a file cannot be copied. A failed copy has no state
 /// file, so a gateway that opens it rebuilds the index from the events.
 pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
-    let (bytes, state, files) = open_files(from)?;
+    let OpenFiles { bytes, state, binding, files } = open_files(from)?;
     let mut directory = Directory::open(to).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => CopyError::InUse(to.into()),
         _ => failed(to.into())(error),
@@ -83,6 +85,7 @@ pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
         return Err(CopyError::NotEmpty(to.into()));
     }
     let mut copied = CopiedIndex { ids: 0, files: files.len(), bytes: 0, applied: state.applied };
+    let mut fingerprints = Vec::new();
     for (number, file) in files {
         let name = file_name(number);
         let appended = state.appended.iter().find(|entry| entry.file.number == number);
@@ -91,24 +94,32 @@ pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
             None => file.metadata().map_err(failed(from.join(&name)))?.len(),
         };
         copy_file(&file, length, &mut directory, &name).map_err(failed(to.join(&name)))?;
-        let ids = directory.open(&name).and_then(|copy| match appended {
-            Some(entry) => Ok(AppendedIds::open(number, entry.file.age.kind(), copy, length)?.ids()),
-            None => Ok(Run::open(number, copy)?.ids()),
+        let opened = directory.open(&name).and_then(|copy| match appended {
+            Some(entry) => AppendedIds::open(number, entry.file.age.kind(), copy, length)
+                .map(|it| (it.ids(), it.fingerprint)),
+            None => Run::open(number, copy).map(|it| (it.ids(), it.fingerprint)),
         });
-        copied.ids += ids.map_err(failed(from.join(&name)))?;
+        let (ids, fingerprint) = opened.map_err(failed(from.join(&name)))?;
+        fingerprints.push(fingerprint);
+        copied.ids += ids;
         copied.bytes += length;
     }
-    let write_state = |directory: &mut Directory| {
-        let mut file = directory.create(NEW_STATE)?;
-        file.append(&bytes)?;
-        file.sync()?;
-        directory.rename(NEW_STATE, STATE)
-    };
-    write_state(&mut directory).map_err(failed(to.join(STATE)))?;
+    if let Some(binding) = binding {
+        let digest = Digest::of(&bytes, fingerprints);
+        digest.check(&binding).map_err(failed(from.into()))?;
+        binding::write(&mut directory, [digest]).map_err(failed(to.join(BINDING)))?;
+    }
+    replace(&mut directory, STATE, &bytes).map_err(failed(to.join(STATE)))?;
     Ok(copied)
 }
 
-type OpenFiles = (Vec<u8>, SavedState, Vec<(u32, File)>);
+struct OpenFiles {
+    /// The contents of the state file.
+    bytes: Vec<u8>,
+    state: SavedState,
+    binding: Option<Vec<u8>>,
+    files: Vec<(u32, File)>,
+}
 
 /// Reads the state file and opens every file that it lists, retrying if the state changes meanwhile.
 fn open_files(from: &Path) -> Result<OpenFiles, CopyError> {
@@ -122,9 +133,13 @@ fn open_files(from: &Path) -> Result<OpenFiles, CopyError> {
         let state = SavedState::from_bytes(&bytes).map_err(failed(path.clone()))?;
         let open = |number: u32| Ok((number, File::open(from.join(file_name(number)))?));
         let files: io::Result<Vec<_>> = state.file_numbers().map(open).collect();
+        let binding = match std::fs::read(from.join(BINDING)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            read => Some(read.map_err(failed(from.join(BINDING)))?),
+        };
         let now = read_state()?;
         if now == bytes {
-            return Ok((bytes, state, files.map_err(failed(from.into()))?));
+            return Ok(OpenFiles { bytes, state, binding, files: files.map_err(failed(from.into()))? });
         }
         bytes = now;
     }

@@ -12,7 +12,7 @@ use rustc_hash::FxBuildHasher;
 use wire::{Event, Seq, SessionId};
 
 /// Maps each assigned session to its participant.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Participants(HashMap<SessionId, ParticipantId, FxBuildHasher>);
 
 impl Participants {
@@ -23,9 +23,10 @@ impl Participants {
         };
     }
 
+    /// The participant that owns the id of a session's request. A session without one cannot execute requests.
     #[inline]
-    pub(crate) fn get(&self, session: SessionId) -> Option<ParticipantId> {
-        self.0.get(&session).copied()
+    pub(crate) fn owner_of(&self, request: &UsedRequest, session: SessionId) -> Option<ParticipantId> {
+        Some(request.booked_for).filter(|named| named.0 != 0).or_else(|| self.0.get(&session).copied())
     }
 
     pub(crate) fn to_list(&self) -> Vec<(SessionId, ParticipantId)> {

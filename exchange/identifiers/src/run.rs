@@ -96,12 +96,17 @@ struct End {
     digest: u64,
     /// CRC-32 of the preceding trailer fields.
     crc: u32,
-    zero: u32,
+    /// CRC-32 of the blocks' checksums, or 0. It only makes the trailer a fingerprint of the whole file.
+    contents: u32,
 }
 
 const END_LEN: usize = size_of::<End>();
 
 impl End {
+    fn fingerprint(&self) -> u64 {
+        XxHash3_64::oneshot(self.as_bytes())
+    }
+
     fn checksum(&self) -> u32 {
         crc32fast::hash(&self.as_bytes()[..END_LEN - 2 * size_of::<u32>()])
     }
@@ -116,6 +121,8 @@ pub(crate) struct Run<F> {
     /// The block index: the high word of each block's first hash.
     places: ReservedVec<u64>,
     filter: Filter,
+    /// Tells this file from any other of the same name.
+    pub(crate) fingerprint: u64,
 }
 
 impl<F: IdFile> Run<F> {
@@ -145,7 +152,7 @@ impl<F: IdFile> Run<F> {
         if digest(&places, &filter) != end.digest {
             return Err(damaged("its filter is damaged"));
         }
-        Ok(Self { number, layout, ids: end.ids, file, places, filter })
+        Ok(Self { number, layout, ids: end.ids, file, places, filter, fingerprint: end.fingerprint() })
     }
 
     pub(crate) fn number(&self) -> u32 {
@@ -244,6 +251,7 @@ pub(crate) struct RunWriter<F> {
     places: ReservedVec<u64>,
     filter: Filter,
     ids: u64,
+    contents: crc32fast::Hasher,
 }
 
 impl<F: IdFile> RunWriter<F> {
@@ -264,6 +272,7 @@ impl<F: IdFile> RunWriter<F> {
             ),
             filter: Filter::new(ids, age, filter_bytes),
             ids: 0,
+            contents: crc32fast::Hasher::new(),
         }
     }
 
@@ -294,6 +303,7 @@ impl<F: IdFile> RunWriter<F> {
         self.block.run = self.number;
         self.block.number = u32::try_from(number).map_err(io::Error::other)?;
         self.block.crc = self.block.checksum();
+        self.contents.update(self.block.crc.as_bytes());
         self.buffer.extend_from_slice(self.block.as_bytes());
         self.block.zero();
         if self.buffer.len() < BLOCKS_PER_WRITE * BLOCK_LEN {
@@ -334,7 +344,7 @@ impl<F: IdFile> RunWriter<F> {
             filter_blocks: self.filter.blocks() as u64,
             digest: digest(&self.places, &self.filter),
             crc: 0,
-            zero: 0,
+            contents: self.contents.clone().finalize(),
         };
         end.crc = end.checksum();
         let places = std::mem::replace(&mut self.places, ReservedVec::new(0, 0));
@@ -344,7 +354,7 @@ impl<F: IdFile> RunWriter<F> {
         }
         self.file.sync()?;
         let Self { number, layout, ids, file, .. } = self;
-        Ok(Run { number, layout, ids, file, places, filter })
+        Ok(Run { number, layout, ids, file, places, filter, fingerprint: end.fingerprint() })
     }
 }
 

@@ -21,6 +21,23 @@ fn truncated() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "the file has been truncated")
 }
 
+/// Reads a small file.
+pub(crate) fn read_whole(storage: &impl IdStorage, name: &str) -> io::Result<Vec<u8>> {
+    let file = storage.open(name)?;
+    let mut bytes = vec![0; usize::try_from(file.length()?).map_err(io::Error::other)?];
+    file.read(&mut bytes, 0)?;
+    Ok(bytes)
+}
+
+/// Replaces a small file atomically.
+pub(crate) fn replace(storage: &mut impl IdStorage, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let draft = format!("{name}.new");
+    let mut file = storage.create(&draft)?;
+    file.append(bytes)?;
+    file.sync()?;
+    storage.rename(&draft, name)
+}
+
 /// A directory for the files of one index.
 pub trait IdStorage {
     /// An open file in this storage.

@@ -18,7 +18,7 @@ pub(super) struct IndexBacklog {
     /// sum.
     compact: VecDeque<(Outbound, u8)>,
     further_ids: u64,
-    received: Outbound,
+    pub(super) received: Outbound,
     indexed: Outbound,
     /// The last time at which the index advanced, or was seen to be fully caught up.
     progress_at: Nanos,

@@ -57,7 +57,11 @@ fn counted_ids_stay_in_one_small_file_of_each_kind_across_restarts() {
     }
     let size = subject.ids.size();
     assert_eq!((size.ids, size.ledger_ids, size.files), (2 * 12_288, 12_288, 2));
-    assert_eq!(subject.disk.names(), ["00000001.ids", "00000002.ids", "STATE"], "nothing was merged");
+    assert_eq!(
+        subject.disk.names(),
+        ["00000001.ids", "00000002.ids", "BINDING", "STATE"],
+        "nothing was merged"
+    );
     assert!(size.disk_bytes < 16 * size.ids, "{size:?}");
     subject.check_ids([TRADER, PAYER].into_iter().flat_map(|owner| ids_of(owner, 0..13_000)));
 }
@@ -92,7 +96,11 @@ fn the_ids_of_owners_with_few_are_hashed() {
     add(&mut subject, ids());
     subject.check_ids(ids());
     subject.ids.write_state().unwrap();
-    assert_eq!(subject.runs().len() + 1, subject.disk.file_count(), "only the state file is no run");
+    assert_eq!(
+        subject.runs().len() + 2,
+        subject.disk.file_count(),
+        "only the state and its binding are no runs"
+    );
 }
 
 #[test]
@@ -124,7 +132,7 @@ fn each_day_can_count_from_the_start_and_only_open_orders_keep_their_ids() {
         subject.check_ids(ids_of(TRADER, 0..3_000));
         assert_eq!(
             (subject.ids.size().ids, subject.disk.file_count()),
-            (subject.history.used.len() as u64, 2)
+            (subject.history.used.len() as u64, 3)
         );
     }
 }
@@ -170,7 +178,7 @@ fn damage_to_the_appended_file_is_reported_and_never_gives_a_wrong_answer() {
     subject.apply_missing();
     subject.ids.write_state().unwrap();
     subject.check_ids(ids_of(PAYER, 900..2_100));
-    assert_eq!(subject.disk.names(), ["00000002.ids", "STATE"]);
+    assert_eq!(subject.disk.names(), ["00000002.ids", "BINDING", "STATE"]);
 
     // A truncated file is noticed before anything is appended to it.
     let mut subject = with_one_chunk();

@@ -9,3 +9,4 @@ mod live_copy;
 mod model;
 mod released;
 mod subject;
+mod swapped;

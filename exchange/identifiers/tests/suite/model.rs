@@ -76,7 +76,7 @@ proptest! {
         let size = subject.ids.size();
         prop_assert_eq!(size.unwritten, 0);
         prop_assert!(size.files < 2 * 4 * 5, "{:?}", size);
-        prop_assert_eq!(subject.disk.file_count() as u64, size.files + 1);
+        prop_assert_eq!(subject.disk.file_count() as u64, size.files + 2);
         subject.restart();
         subject.check();
         prop_assert_eq!(subject.ids.size().ids, size.ids);
@@ -101,6 +101,7 @@ fn an_index_with_a_damaged_file_is_set_up_again_from_the_events() {
         subject.disk.damage(&name, at);
         subject.restart();
         subject.check();
+        subject.ids.handle_caught_up();
         subject.ids.write_state().unwrap();
     }
     // While it runs: a reader meets a damaged block.

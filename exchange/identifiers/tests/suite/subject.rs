@@ -21,8 +21,12 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub(crate) fn new(limits: IndexLimits) -> Self {
+        Self::with_seeds(limits, [1, 2])
+    }
+
+    pub(crate) fn with_seeds(limits: IndexLimits, seeds: [u64; 2]) -> Self {
         let (disk, published) = (Disk::default(), PublishedIds::default());
-        let ids = OrderIds::open(disk.clone(), CLUSTER, [1, 2], limits, published.clone()).unwrap();
+        let ids = OrderIds::open(disk.clone(), CLUSTER, seeds, limits, published.clone()).unwrap();
         Self { disk, ids, reader: IdReader::new(published), history: History::default(), limits }
     }
 

@@ -116,7 +116,7 @@ impl Followers {
 }
 
 /// The paths of all files below a directory.
-fn files_below(directory: &Path) -> BTreeSet<PathBuf> {
+pub(crate) fn files_below(directory: &Path) -> BTreeSet<PathBuf> {
     let mut found = BTreeSet::new();
     let mut left = vec![directory.to_owned()];
     while let Some(next) = left.pop() {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use test_support::wait;
 
 /// Ids that the engines remember, and a timing for busy test machines.
-const SECTIONS: &str = "
+pub(crate) const SECTIONS: &str = "
 [engine]
 resting_orders = 64
 names = 200
@@ -38,12 +38,12 @@ fn enter(client: &mut Client, name: &str) -> String {
     }
 }
 
-fn assert_duplicate(client: &mut Client, name: &str) {
+pub(crate) fn assert_duplicate(client: &mut Client, name: &str) {
     let report = enter(client, name);
     assert_eq!((value(&report, 150), value(&report, 103)), ("8", "6"), "{report}");
 }
 
-fn assert_accepted(client: &mut Client, name: &str) {
+pub(crate) fn assert_accepted(client: &mut Client, name: &str) {
     let report = enter(client, name);
     assert_eq!(value(&report, 150), "4", "{report}");
 }

@@ -80,6 +80,7 @@ mod since_snapshot;
 mod site_guides;
 mod snapshots;
 mod support;
+mod swapped_files;
 mod throughput;
 mod tls;
 mod typescript_programs;

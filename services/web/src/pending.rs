@@ -1,12 +1,13 @@
-//! Matches in-flight requests with their outcomes.
+//! Matches in-flight requests with the news that they were executed.
 //!
-//! The web node learns each committed outcome twice: first from the gateway's reports, and then from the
-//! log's events, which the loggers deliver up to `timing.lead` (a configured delay) later. The events are the
-//! fallback if the gateway has died. Whichever source comes first resolves the request, and the other is
-//! ignored.
+//! The web node gets that news twice: first from the gateway's reports, and then from the log's events, which the
+//! loggers deliver up to `timing.lead` (a configured delay) later. The events are the fallback if the gateway has
+//! died. Whichever source comes first resolves the request, and the other is ignored.
+//!
+//! Both name only the request's id, which its retries share. That suffices for an execution, because it answers every
+//! attempt. A rejection answers only one, so each attempt takes its own from the session's client.
 
 use crate::state::ExchangeState;
-use exchange_messages::event::Rejection;
 use exchange_messages::event::{EventData, OrderStatus, RejectReason};
 use exchange_messages::{ClOrdId, ExchangeEvent, Notional, OrderId, Qty};
 use std::collections::BTreeMap;
@@ -158,8 +159,7 @@ impl PendingRequests {
     ) {
         let key = (session, name);
         let mut requests = self.lock();
-        // A report that its event has overtaken belongs to an earlier attempt. Taking that attempt's rejection for the
-        // answer would tell the client that a retry did nothing, while it executes.
+        // A report that its event has overtaken belongs to an earlier request with this id.
         if requests.waiting.get(&key).is_some_and(|waiting| event <= waiting.after) {
             return;
         }
@@ -232,7 +232,6 @@ impl OutcomeTracker {
         }
         let session = header.session;
         let Ok(data) = event.data() else { return };
-        let is_too_old = |reason| Rejection::of(reason, event.attachments()) == Rejection::TooOld;
         let (name, outcome) = match data {
             // Do not resolve the request yet: the order's immediate fills may follow.
             EventData::Accepted(body) => {
@@ -241,25 +240,9 @@ impl OutcomeTracker {
             EventData::Replaced(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
-            EventData::Rejected(body) if is_too_old(body.reason) => {
-                (body.order.cl_ord_id, RequestOutcome::TooOld)
-            }
-            EventData::CancelRejected(body) if is_too_old(body.reason) => {
-                (body.request, RequestOutcome::TooOld)
-            }
-            EventData::Rejected(body) => (
-                body.order.cl_ord_id,
-                RequestOutcome::EngineRejected { reason: body.reason, order: body.original },
-            ),
             EventData::Cancelled(body) => (body.request, RequestOutcome::Done(body.order.order)),
-            EventData::CancelRejected(body) => {
-                (body.request, RequestOutcome::EngineRejected { reason: body.reason, order: body.order })
-            }
             EventData::MassCancelled(body) => {
                 (body.request, RequestOutcome::CancelledAll { orders: body.count, event: header.outbound })
-            }
-            EventData::MassCancelRejected(body) => {
-                (body.request, RequestOutcome::EngineRejected { reason: body.reason, order: OrderId(0) })
             }
             _ => return,
         };
@@ -320,7 +303,7 @@ mod tests {
         assert!(pending.register(SESSION, name("a")).is_none(), "one pending request for each ClOrdID");
         assert!(pending.register(SessionId(2), name("a")).is_some());
         pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::Done(OrderId(7)));
-        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::Done(OrderId(9)));
         assert_eq!(pending_request.outcome.try_recv(), Ok(RequestOutcome::Done(OrderId(7))));
         let again = pending.register(SESSION, name("a")).expect("the first request was resolved");
         drop(pending_request);
@@ -334,11 +317,11 @@ mod tests {
     }
 
     #[test]
-    fn the_late_report_of_a_rejected_request_does_not_answer_its_retry() {
+    fn the_late_report_of_an_answered_request_does_not_answer_its_successor() {
         let pending = PendingRequests::default();
         pending.last_event.store(7, Ordering::Release);
         let mut retry = pending.register(SESSION, name("a")).expect("event 7 has answered the first attempt");
-        pending.resolve_reported(SESSION, name("a"), Outbound(7), RequestOutcome::TooOld);
+        pending.resolve_reported(SESSION, name("a"), Outbound(7), RequestOutcome::Done(OrderId(9)));
         assert_eq!(retry.try_outcome(), None);
         pending.resolve_reported(SESSION, name("a"), Outbound(8), RequestOutcome::Done(OrderId(1)));
         assert_eq!(retry.try_outcome(), Some(RequestOutcome::Done(OrderId(1))));
@@ -350,14 +333,14 @@ mod tests {
         let register = || pending.register(SESSION, name("a")).expect("the first one was answered");
         drop(register());
         let first = register();
-        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::Done(OrderId(9)));
         drop(first);
         let mut second = register();
         assert_eq!(pending.handle_event(&key), None, "it belongs to the first one");
         let number = pending.handle_event(&key).expect("this one is its own");
         // The request's first event has arrived, and the gateway's report overtakes the remaining ones.
-        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::TooOld);
-        assert_eq!(second.try_outcome(), Some(RequestOutcome::TooOld));
+        pending.resolve_reported(SESSION, name("a"), Outbound(1), RequestOutcome::Done(OrderId(9)));
+        assert_eq!(second.try_outcome(), Some(RequestOutcome::Done(OrderId(9))));
         let mut third = register();
         pending.resolve_request(&key, number, RequestOutcome::Done(OrderId(1)));
         assert_eq!(third.try_outcome(), None, "it is another request");

@@ -4,6 +4,7 @@
 //! fails over between gateways. This module translates requests and reports. An order request is resolved by
 //! its last report, so that the response includes any immediate fills.
 
+use super::doubts::{Attempt, Doubts};
 use super::report::{LedgerOutcome, LedgerReport, LedgerResult, ReportedBalance};
 use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
@@ -15,8 +16,7 @@ use client::{
     OrderTerms, Outcome, RejectCode, ReplaceOrder, Report, Request,
 };
 use exchange_messages::batch::{HistoryId, Operation};
-use exchange_messages::event::RejectReason;
-use exchange_messages::keys::ActsFor;
+use exchange_messages::keys::{ActsFor, KeyId as _};
 use exchange_messages::terms::MassScope;
 use exchange_messages::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Qty};
 use std::sync::Arc;
@@ -59,27 +59,13 @@ struct OrderReports {
 
 impl OrderReports {
     fn handle(&mut self, report: Report) {
-        let (owner, id, event, outcome) = match report {
-            Report::Execution(report) => return self.handle_execution(&report),
-            Report::Rejected(report) if report.is_too_old() => {
-                (report.on_behalf_of, report.request_id, report.event, RequestOutcome::TooOld)
+        match report {
+            Report::Execution(report) => self.handle_execution(&report),
+            Report::MassCancelled(report) if let Ok(id) = ClOrdId::key_of(&report.request_id) => {
+                let outcome = RequestOutcome::CancelledAll { orders: report.cancelled, event: report.event };
+                self.pending.resolve_reported(self.owner(report.on_behalf_of), id, report.event, outcome);
             }
-            Report::Rejected(report) => (
-                report.on_behalf_of,
-                report.request_id,
-                report.event,
-                RequestOutcome::EngineRejected { reason: report.reason, order: report.order_id },
-            ),
-            Report::MassCancelled(report) => (
-                report.on_behalf_of,
-                report.request_id,
-                report.event,
-                RequestOutcome::CancelledAll { orders: report.cancelled, event: report.event },
-            ),
-            _ => return,
-        };
-        if let Ok(id) = ClOrdId::key_of(&id) {
-            self.pending.resolve_reported(self.owner(owner), id, event, outcome);
+            _ => {}
         }
     }
 
@@ -126,27 +112,20 @@ pub(super) async fn request(
     client: &Client,
     owner: SessionId,
     pending: &PendingRequests,
+    doubts: &Doubts,
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
     let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-    let message = message(owner, request);
+    let (message, attempt) = (message(owner, request), doubts.attempt(owner, request.cl_ord_id));
     let answer = client.request(match request.first_attempt {
         Some(first_attempt) => Request::Dated { first_attempt, request: Box::new(message) },
         None => message,
     });
     let failure = async {
         let error = match answer.await {
-            // This session is not allowed to act for `owner`, so the rejection is addressed to the session
-            // itself. The request is registered under `owner`, so no report or event will match it. Return
-            // the rejection here instead.
-            Ok(Answer::Rejected(report))
-                if report.on_behalf_of == SessionId(0)
-                    && matches!(
-                        report.reason,
-                        RejectReason::NotPermitted | RejectReason::DropCopyOnly | RejectReason::Quarantined
-                    ) =>
-            {
-                return Ok(RequestOutcome::EngineRejected { reason: report.reason, order: OrderId(0) });
+            Ok(Answer::Rejected(report)) if report.is_too_old() => return Ok(RequestOutcome::TooOld),
+            Ok(Answer::Rejected(report)) => {
+                return Ok(RequestOutcome::EngineRejected { reason: report.reason, order: report.order_id });
             }
             Ok(_) => {
                 // The request's first report has arrived. Its last report should follow at once and resolve
@@ -157,23 +136,32 @@ pub(super) async fn request(
             }
             Err(error) => error,
         };
-        rejection(error).map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable })
+        Err(error)
     };
-    tokio::select! {
+    let outcome = tokio::select! {
         biased;
-        outcome = waiting.outcome() => outcome.ok_or(RequestError::Unknown),
+        outcome = waiting.outcome() => outcome.ok_or(Error::Unknown),
         outcome = failure => outcome,
+    };
+    match outcome {
+        Ok(outcome) => {
+            attempt.answered();
+            Ok(outcome)
+        }
+        Err(error) => rejection(error, attempt)
+            .map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable }),
     }
 }
 
 /// Converts a gateway's rejection into its reason and whether it is retryable. Other failures become a
 /// `RequestError`.
-fn rejection(error: Error) -> Result<(String, bool), RequestError> {
-    match error {
+fn rejection(error: Error, attempt: Attempt<'_>) -> Result<(String, bool), RequestError> {
+    let turned_away = match error {
         Error::Refused { code, text } => Ok((text.to_string(), code == RejectCode::Busy)),
         Error::NotSent(_) => Err(RequestError::Unreachable),
-        _ => Err(RequestError::Unknown),
-    }
+        _ => return Err(RequestError::Unknown),
+    };
+    if attempt.turned_away() { Err(RequestError::Unknown) } else { turned_away }
 }
 
 /// Converts a request to the binary protocol.
@@ -252,38 +240,41 @@ fn message(
     }
 }
 
-/// Sends ledger operations and returns the outcome of each. They are sent on behalf of `key`, an API key
-/// stored in the log, or else of the session itself. `code_of` looks up currency codes. For `in_order`, see
+/// Sends ledger operations and returns the outcome of each. They are sent on behalf of `owner`, which is an API key
+/// stored in the log or the session itself. `code_of` looks up currency codes. For `in_order`, see
 /// [`Operations::in_order`].
-pub(crate) async fn request_operations(
+pub(super) async fn request_operations(
     client: &Client,
-    key: Option<SessionId>,
+    owner: SessionId,
+    doubts: &Doubts,
     operations: &[OwnedOperation],
     in_order: bool,
     code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
 ) -> Vec<Result<LedgerOutcome, RequestError>> {
     let for_key =
         |key| operations.iter().map(move |it| it.clone().with(&ActsFor { key, is_over_quota: 0 })).collect();
-    let acted: Option<Vec<_>> = key.map(for_key);
+    let acted: Option<Vec<_>> = Some(owner).filter(|owner| owner.is_key()).map(for_key);
+    let attempts: Vec<_> =
+        operations.iter().map(|operation| doubts.attempt(owner, operation.get().id())).collect();
     let sent = acted.as_deref().unwrap_or(operations).iter().enumerate();
     let sent = sent.map(|(at, operation)| Operation { begins_request: at == 0, ..operation.get() });
     let results =
         client.send_operations(if in_order { Operations::in_order(sent) } else { sent.collect() }).await;
     // Cache the last currency lookup, since most operations of a request share a currency.
     let mut last = (CurrencyId(0), None);
-    let outcome = |result: Result<OperationResult, Error>| match result {
+    let outcome = |(result, attempt): (Result<OperationResult, Error>, Attempt<'_>)| match result {
         Ok(result) => {
+            attempt.answered();
             let currency = result.first.currency;
             if last.0 != currency {
                 last = (currency, code_of(currency));
             }
             Ok(LedgerOutcome::Reported(Box::new(LedgerReport { currency: last.1, ..ledger_report(&result) })))
         }
-        Err(error) => {
-            rejection(error).map(|(reason, retryable)| LedgerOutcome::GatewayRejected { reason, retryable })
-        }
+        Err(error) => rejection(error, attempt)
+            .map(|(reason, retryable)| LedgerOutcome::GatewayRejected { reason, retryable }),
     };
-    results.into_iter().map(outcome).collect()
+    results.into_iter().zip(attempts).map(outcome).collect()
 }
 
 fn ledger_report(OperationResult { first, further }: &OperationResult) -> LedgerReport {

@@ -8,12 +8,12 @@
 //! that it was not sent.
 
 mod binary;
+mod doubts;
 mod operation;
 mod report;
 mod request;
 mod session;
 
-pub(crate) use binary::request_operations;
 pub(crate) use operation::{Currency, OwnedOperation, fits_batch};
 pub(crate) use report::{LedgerOutcome, LedgerReport, LedgerResult, ReportedBalance};
 pub(crate) use request::{CancelScope, ExchangeRequest, RequestKind};
@@ -22,7 +22,9 @@ pub(crate) use session::{SessionConfig, TlsTrust};
 use crate::keys::Grants;
 use crate::pending::{PendingRequests, RequestOutcome};
 use client::Client;
+use doubts::Doubts;
 use exchange_messages::keys::KeyId;
+use exchange_messages::{CurrencyCode, CurrencyId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,6 +75,9 @@ pub(crate) struct OrderRouter {
     sessions: BTreeMap<SessionId, watch::Receiver<Option<Client>>>,
     trusted: Option<SessionId>,
     pending: Arc<PendingRequests>,
+    /// Orders and ledger operations have separate ids.
+    doubted_orders: Doubts,
+    doubted_operations: Doubts,
 }
 
 impl OrderRouter {
@@ -92,7 +97,13 @@ impl OrderRouter {
             (session, clients)
         };
         let trusted = configs.iter().find(|config| config.is_trusted).map(|config| config.session);
-        Self { sessions: configs.into_iter().map(open).collect(), trusted, pending: Arc::clone(pending) }
+        Self {
+            sessions: configs.into_iter().map(open).collect(),
+            trusted,
+            pending: Arc::clone(pending),
+            doubted_orders: Doubts::default(),
+            doubted_operations: Doubts::default(),
+        }
     }
 
     /// The client for a session, or for an API key stored in the log. If the session's key has only just been
@@ -120,6 +131,25 @@ impl OrderRouter {
         owner: SessionId,
         request: &ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
-        binary::request(&self.client(session).await?, owner, &self.pending, request).await
+        binary::request(&self.client(session).await?, owner, &self.pending, &self.doubted_orders, request)
+            .await
+    }
+
+    /// Sends ledger operations for a session or an API key, and returns the outcome of each. `code_of` looks up currency
+    /// codes. For `in_order`, see [`client::Operations::in_order`].
+    pub(crate) async fn request_operations(
+        &self,
+        owner: SessionId,
+        operations: &[OwnedOperation],
+        in_order: bool,
+        code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
+    ) -> Vec<Result<LedgerOutcome, RequestError>> {
+        let doubts = &self.doubted_operations;
+        match self.client(owner).await {
+            Ok(client) => {
+                binary::request_operations(&client, owner, doubts, operations, in_order, code_of).await
+            }
+            Err(error) => vec![Err(error); operations.len()],
+        }
     }
 }

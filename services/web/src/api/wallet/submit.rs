@@ -11,9 +11,7 @@ use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::api::trading::unanswered;
 use crate::app::App;
-use crate::router::{
-    Currency, LedgerOutcome, LedgerReport, LedgerResult, OwnedOperation, RequestError, request_operations,
-};
+use crate::router::{Currency, LedgerOutcome, LedgerReport, LedgerResult, OwnedOperation, RequestError};
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use cluster::ClosureReason;
@@ -22,7 +20,6 @@ use exchange_messages::batch::{
     Action, Operation, PAYMENT_CODE, POSTS_PAY_OUT, RefusalDetail, Resolve, is_of_payments,
 };
 use exchange_messages::event::RejectReason;
-use exchange_messages::keys::KeyId;
 use std::cell::OnceCell;
 use std::slice;
 use wire::Nanos;
@@ -68,16 +65,8 @@ async fn submit_once(
         return vec![Err(problem); operations.len()];
     };
     let in_order = order == Order::Kept && operations.len() > 1;
-    let outcomes = match router.client(trader.session).await {
-        Ok(client) => {
-            let key = Some(trader.session).filter(|session| session.is_key());
-            request_operations(&client, key, operations, in_order, |id| {
-                currency(&app.state(), id).map(|found| found.code)
-            })
-            .await
-        }
-        Err(error) => vec![Err(error); operations.len()],
-    };
+    let code_of = |id| currency(&app.state(), id).map(|found| found.code);
+    let outcomes = router.request_operations(trader.session, operations, in_order, code_of).await;
     outcomes.into_iter().map(|outcome| report_of(app, outcome)).collect()
 }
 

@@ -13,7 +13,7 @@ use node::{Shutdown, Started};
 use orders::Inconsistent;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use wire::{Event, Nanos};
@@ -84,6 +84,8 @@ struct Shared {
     /// state.
     reached: AtomicU64,
     limit: AtomicU64,
+    /// Whether retention has been applied to the rebuilt files. Adopting them earlier would bring removed records back.
+    is_trimmed: AtomicBool,
     shutdown: Shutdown,
 }
 
@@ -127,6 +129,7 @@ impl Rebuild {
             state: Mutex::new(Some(RwLock::new(state.for_rebuild(limits, directory.clone())))),
             reached: AtomicU64::new(0),
             limit: AtomicU64::new(state.place.outbound.0),
+            is_trimmed: AtomicBool::new(false),
             shutdown: started.shutdown.clone(),
         });
         let (replay, node) = (Replay(Arc::clone(&shared)), started.clone());
@@ -146,7 +149,8 @@ impl Rebuild {
         self.shared.limit.store(place.outbound.0, Ordering::Release);
         let lag = || place.outbound.0.saturating_sub(self.shared.reached.load(Ordering::Acquire));
         let now = self.clock.now();
-        if lag() > NEAR_EVENTS || now.since(self.paused_at) < PAUSE_INTERVAL {
+        let is_trimmed = self.shared.is_trimmed.load(Ordering::Acquire);
+        if !is_trimmed || lag() > NEAR_EVENTS || now.since(self.paused_at) < PAUSE_INTERVAL {
             return false;
         }
         self.paused_at = now;
@@ -175,21 +179,36 @@ struct Replay(Arc<Shared>);
 impl Replay {
     fn run(mut self, started: &Started) {
         let mut follower = Follower::of_node(started, EventPosition::default());
+        let began_at = self.0.limit.load(Ordering::Acquire);
         while !self.0.is_over() {
-            match follower.receive(&mut self) {
-                Ok(_) => self.0.state().iter().for_each(write_due),
+            let stepped = match follower.receive(&mut self) {
+                Ok(_) => self.write(started, began_at).map_err(|error| error.to_string()),
                 Err(FollowError::Gone { next, first }) => {
                     tracing::warn!(%next, %first, "no logger has the early events, so this node keeps its files as they are, and answers 503 for what is lacking or damaged: bring an archive back, or copy the data directory of another web node");
                     std::thread::park_timeout(RETRY_INTERVAL);
                     follower = Follower::of_node(started, follower.position());
+                    Ok(())
                 }
-                Err(error) => {
-                    tracing::error!(%error, "the earlier history cannot be fetched; this is tried again in a minute");
-                    *self.0.state() = None;
-                    self.0.reached.store(u64::MAX, Ordering::Release);
-                }
+                Err(error) => Err(error.to_string()),
+            };
+            if let Err(error) = stepped {
+                tracing::error!(%error, "the earlier history cannot be fetched; this is tried again in a minute");
+                *self.0.state() = None;
+                self.0.reached.store(u64::MAX, Ordering::Release);
+                self.0.is_trimmed.store(true, Ordering::Release);
             }
         }
+    }
+
+    /// Writes what is due, and applies retention once the replay has passed `began_at`, the live state's event at its start.
+    fn write(&self, started: &Started, began_at: u64) -> io::Result<()> {
+        let Some(state) = &*self.0.state() else { return Ok(()) };
+        write_due(state);
+        if self.0.reached.load(Ordering::Acquire) >= began_at && !self.0.is_trimmed.load(Ordering::Acquire) {
+            crate::retention::trim_rebuilt(started, state)?;
+            self.0.is_trimmed.store(true, Ordering::Release);
+        }
+        Ok(())
     }
 }
 

@@ -56,6 +56,19 @@ pub(crate) fn start(
     })
 }
 
+/// Applies the retention periods to a history that has been rebuilt from the events, before any client can read it.
+/// With an archive, old records stay readable anyway, and the next pass must move them there.
+pub(crate) fn trim_rebuilt(started: &Started, state: &RwLock<ExchangeState>) -> io::Result<()> {
+    let (archive, now) = (&started.description.archive, started.clock.now());
+    let directory =
+        state.read().unwrap_or_else(PoisonError::into_inner).history.directory().map(Path::to_owned);
+    let Some(directory) = directory.filter(|_| archive.directory.is_none()) else { return Ok(()) };
+    if let Some(kept) = archive.history {
+        history::remove_before(&directory, Retention::History, now.since(kept))?;
+    }
+    archive.postings.map_or(Ok(()), |kept| remove_old_postings(state, now.since(kept)))
+}
+
 /// Removes the postings older than `before` from each participant's history log. An error in one log does not
 /// keep the others from being trimmed.
 fn remove_old_postings(state: &RwLock<ExchangeState>, before: Nanos) -> io::Result<()> {

@@ -23,8 +23,11 @@ pub(crate) fn check_all(state: &RwLock<ExchangeState>, pace: &mut dyn FnMut(u64)
             pace(end - begin).then(|| file.read(begin..end)).is_some()
         })
     };
-    let index: Vec<_> =
-        state().wallet.indexes().into_iter().flat_map(|index| index.files()).cloned().collect();
+    // An index that this node never had in full is being rebuilt. Its missing files are not damaged.
+    let index: Vec<_> = (state().wallet.indexes().into_iter().filter(|index| !index.is_incomplete()))
+        .flat_map(|index| index.files())
+        .cloned()
+        .collect();
     let mut after = Bound::Unbounded;
     loop {
         let keys: Vec<LogKey> = state()

@@ -2,6 +2,7 @@
 //! rebuilt history. Files that are damaged or have no checksums are replaced in the same way.
 
 use super::{BATCH_LEN, CheckedFile, Checksums, History, LogKey, RecordLog, move_file};
+use crate::history::kept::move_kept;
 use market::archived;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -133,6 +134,7 @@ impl History {
             }
             let log = rebuilt.logs.remove(&key).unwrap_or_default();
             if log.written > 0 {
+                move_kept(&from.join(key.file_name()), &path)?;
                 move_file(&from.join(key.file_name()), &path)?;
             }
             self.logs.insert(key, log);

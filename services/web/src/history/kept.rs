@@ -12,7 +12,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::marker::PhantomData;
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The file name prefix of the sidecar. The digit is the format version.
 const PREFIX: &str = "kept1-";
@@ -52,8 +52,16 @@ impl<R: Record> Kept<R> {
     }
 }
 
-fn path_beside(log: &CheckedFile) -> PathBuf {
-    log.path.with_file_name(format!("{PREFIX}{}", log.path.file_name().unwrap_or_default().display()))
+/// Moves the kept records of the log `from`, if it has any, to the log `to`.
+pub(super) fn move_kept(from: &Path, to: &Path) -> io::Result<()> {
+    match std::fs::rename(path_beside(from), path_beside(to)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        moved => moved,
+    }
+}
+
+fn path_beside(log: &Path) -> PathBuf {
+    log.with_file_name(format!("{PREFIX}{}", log.file_name().unwrap_or_default().display()))
 }
 
 /// An open file of one log's kept records.
@@ -76,7 +84,7 @@ impl<'a, R: Record> KeptRecords<'a, R> {
     /// `None` if retention has removed nothing, or has kept nothing.
     pub(crate) fn of(view: &'a LogView<R>) -> io::Result<Option<Self>> {
         let Some(log) = view.file.as_ref().filter(|_| view.begin() > view.first) else { return Ok(None) };
-        let file = match File::open(path_beside(log)) {
+        let file = match File::open(path_beside(&log.path)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             file => file?,
         };
@@ -130,7 +138,7 @@ impl<R: Record> LogView<R> {
         is_complete: bool,
     ) -> io::Result<()> {
         let Some(log) = &self.file else { return Ok(()) };
-        let (path, reasons) = (path_beside(log), ANCHOR | if is_complete { COMPLETE } else { 0 });
+        let (path, reasons) = (path_beside(&log.path), ANCHOR | if is_complete { COMPLETE } else { 0 });
         let last = self.require(anchor).map(|record| Kept { number: anchor, reasons, record });
         atomic_file::replace_with(&path, &path.with_extension("new"), |file| {
             let mut file = BufWriter::new(file);

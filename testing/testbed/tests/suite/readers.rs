@@ -175,6 +175,16 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     start(&mut hosts);
     receiver.wait_for("new-invoice", 1);
     assert!(receiver.attempts().iter().any(|attempt| attempt.body["type"] == "wallet.history_removed"));
+
+    // A history that is rebuilt from the events has had its retention before anybody reads it.
+    hosts.stop_all();
+    std::fs::remove_dir_all(hosts.path("data/web-1/history")).unwrap();
+    let key = start(&mut hosts);
+    wait::until("the history is rebuilt", || {
+        let status = key.client.get_once("/v1/wallet/transfers/other-0").status;
+        assert_ne!(status, 200, "a removed posting is back");
+        status == 410
+    });
 }
 
 /// A bookmark that covers everything that was answered so far.

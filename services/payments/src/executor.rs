@@ -12,6 +12,7 @@ pub(crate) mod flows;
 mod held;
 mod leases;
 mod lists;
+mod onboarding;
 mod pay_ins;
 pub(crate) mod pay_outs;
 pub mod provider_calls;

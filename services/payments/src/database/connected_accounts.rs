@@ -72,6 +72,14 @@ pub fn keep(connection: &mut Connection, connected: &ConnectedAccount) -> Result
     Ok(())
 }
 
+/// The provider's ids of up to `limit` accounts whose sellers have not submitted their details. They are chosen at
+/// random, so that abandoned ones cannot crowd out the others.
+pub(crate) fn unfinished(connection: &mut Connection, limit: u32) -> Result<Vec<String>, DatabaseError> {
+    let sql =
+        "SELECT provider_token FROM connected_account WHERE has_details = $1 ORDER BY RANDOM() LIMIT $2";
+    connection.column(sql, &[false.into(), limit.into()])
+}
+
 /// Records the caller that onboarded a seller, unless one is already recorded.
 ///
 /// # Errors

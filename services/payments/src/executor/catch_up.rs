@@ -5,7 +5,7 @@
 //! independently, while payments continue. Only steps that could charge a buyer twice, or charge the wrong
 //! seller, wait for the lists they depend on.
 
-use super::{App, lists, set_up};
+use super::{App, lists, onboarding, set_up};
 use crate::database::{Connection, DatabaseError, readings};
 use crate::progress::doubling;
 use crate::provider::Listing;
@@ -198,6 +198,9 @@ async fn prepare_readings(app: &App) -> Result<(), String> {
 async fn check_hourly(app: &App) {
     loop {
         set_up::check(app).await;
+        if let Err(error) = onboarding::check(app).await {
+            tracing::warn!("unfinished sellers are checked again in an hour: {error}");
+        }
         tokio::time::sleep(LISTING_INTERVAL).await;
     }
 }

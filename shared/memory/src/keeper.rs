@@ -17,7 +17,8 @@ const STACK_WORDS: usize = 4 << 10;
 /// The keeper process. Dropping this ends it.
 #[derive(Debug)]
 pub struct MemoryKeeper {
-    pid: libc::pid_t,
+    /// `None` once the process has been reaped, after which the id may be another's.
+    pid: Option<libc::pid_t>,
     _pipe: PipeWriter,
     _stack: Box<[u128]>,
 }
@@ -53,7 +54,17 @@ impl MemoryKeeper {
             libc::pthread_sigmask(libc::SIG_SETMASK, &raw const before, std::ptr::null_mut());
             (pid, error)
         };
-        if pid < 0 { Err(error) } else { Ok(Self { pid, _pipe: writer, _stack: stack }) }
+        if pid < 0 { Err(error) } else { Ok(Self { pid: Some(pid), _pipe: writer, _stack: stack }) }
+    }
+
+    /// Whether the keeper has been killed. If so, this reaps it.
+    pub fn has_ended(&mut self) -> bool {
+        // SAFETY: the call writes to no memory. Only this value reaps the keeper, so the id is still its own.
+        let has_ended = |pid: &mut libc::pid_t| unsafe {
+            libc::waitpid(*pid, std::ptr::null_mut(), libc::__WCLONE | libc::WNOHANG) == *pid
+        };
+        self.pid.take_if(has_ended);
+        self.pid.is_none()
     }
 }
 
@@ -80,11 +91,12 @@ extern "C" fn keep(pipe: *mut c_void) -> c_int {
 
 impl Drop for MemoryKeeper {
     fn drop(&mut self) {
+        let Some(pid) = self.pid else { return };
         // SAFETY: the keeper sends no SIGCHLD and is invisible to an ordinary wait, so nobody else has reaped it, and
         // the id is still its own. The wait ends only when the keeper no longer uses its stack.
         unsafe {
-            libc::kill(self.pid, libc::SIGKILL);
-            while libc::waitpid(self.pid, std::ptr::null_mut(), libc::__WCLONE) < 0
+            libc::kill(pid, libc::SIGKILL);
+            while libc::waitpid(pid, std::ptr::null_mut(), libc::__WCLONE) < 0
                 && io::Error::last_os_error().kind() == io::ErrorKind::Interrupted
             {}
         }
@@ -104,9 +116,22 @@ mod tests {
         writer.write_all(b"last words").unwrap();
         drop(writer);
         assert_eq!(io::read_to_string(reader).unwrap(), "last words");
-        let process = format!("/proc/{}", keeper.pid);
+        let process = format!("/proc/{}", keeper.pid.unwrap());
         assert!(Path::new(&process).exists());
         drop(keeper);
         assert!(!Path::new(&process).exists());
+    }
+
+    #[test]
+    fn a_killed_keeper_is_noticed_and_leaves_no_zombie() {
+        let mut keeper = MemoryKeeper::start().unwrap();
+        let pid = keeper.pid.unwrap();
+        assert!(!keeper.has_ended());
+        // SAFETY: the keeper has not been reaped, so the id is its own.
+        unsafe { libc::kill(pid, libc::SIGKILL) };
+        while !keeper.has_ended() {
+            std::thread::yield_now();
+        }
+        assert!(!Path::new(&format!("/proc/{pid}")).exists());
     }
 }

@@ -77,11 +77,18 @@ pub(crate) fn copy(journal: &mut Journal, after: u64, overruled: Overruled) -> a
     write().with_context(|| {
         format!("cannot set committed records aside in {}, so none is removed", to.display())
     })?;
-    tracing::error!(
-        from = after + 1,
-        to = last,
-        "the history lacks these committed records: they are kept in {}",
-        to.display()
-    );
+    let (from, kept) = (after + 1, to.display());
+    match overruled {
+        Overruled::Unnoticed => {
+            tracing::error!(
+                from,
+                to = last,
+                "the history lacks these committed records: they are kept in {kept}"
+            );
+        }
+        Overruled::Knowingly => {
+            tracing::info!(from, to = last, "these records were given up: they are kept in {kept}");
+        }
+    }
     Ok(())
 }

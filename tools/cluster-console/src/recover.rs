@@ -17,7 +17,7 @@ use node::{Configuration, Dialect, NodeEntry, Shutdown};
 use shown::{Loss, ShownLoss};
 use signs_of_life::check_that_votes_are_gone;
 use std::fmt::Write as _;
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use watch::monitor::ClusterMonitor;
@@ -28,14 +28,14 @@ use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
 /// one at a time.
 const STABLE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
 
-/// The end of the error with which a run refuses to accept a loss that it is the first to show.
-const NOT_SHOWN_BEFORE: &str = "this loss had not been shown before, so nothing was changed. Read it, and repeat the command to accept it";
+/// How long a run waits beyond `--patience` while the cluster is on its way to reporting a loss.
+const EXTRA_PATIENCE: Nanos = Nanos(30 * Nanos::SECOND.0);
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RecoverArgs {
-    /// Resume from the logs that an earlier run has shown, and accept losing whatever they lack. Without this
-    /// flag, nothing is changed.
+    /// Resume from the remaining logs, and accept losing whatever they lack. At a terminal, this asks once for each
+    /// loss. Elsewhere, it accepts only a loss that an earlier run has shown. Without this flag, nothing is changed.
     #[arg(long, requires_all = ["by", "why"])]
     accept_loss: bool,
     /// The operator who accepts the loss: 16 ASCII characters at most.
@@ -102,7 +102,70 @@ impl RecoveryMonitor {
                 *leading = Some(newer);
             }
             _ => {}
-        })
+        })?;
+        // The supervisors repeat their report for as long as it holds.
+        self.short.take_if(|(_, _, at)| now.since(*at) > STABLE_TIME);
+        Ok(())
+    }
+
+    /// Waits until the supervisors report the same loggers for a while, and returns that report. `expects_more` says that
+    /// the cluster has just been given a reason to change.
+    fn wait_for_loss(
+        &mut self,
+        patience: u64,
+        expects_more: bool,
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<Option<QuorumLoss>> {
+        let until = self.monitor.now().saturating_add(Nanos(patience.saturating_mul(Nanos::SECOND.0)));
+        let mut told = None;
+        loop {
+            self.poll()?;
+            ensure!(!shutdown.requested(), "stopped while waiting for the supervisors' report");
+            let now = self.monitor.now();
+            let awaited = match &self.short {
+                Some((short, since, at)) if at.since(*since) >= STABLE_TIME => {
+                    return Ok(Some(short.clone()));
+                }
+                Some(_) => Some("the set of running loggers to settle"),
+                None if self.commits || !supervisors::waiting(&self.monitor).is_empty() => None,
+                None if expects_more || now >= until && self.lacks_voters() => {
+                    Some("the supervisors to count the loggers")
+                }
+                None => None,
+            };
+            if now >= until && (awaited.is_none() || now.since(until) >= EXTRA_PATIENCE) {
+                return Ok(None);
+            }
+            if let Some(what) = awaited.filter(|what| told.replace(*what) != Some(*what)) {
+                writeln!(launcher::stdout(), "Waiting for {what}.")?;
+            }
+        }
+    }
+
+    /// Whether a supervisor leads without a majority of the voting loggers, which it is then going to report.
+    fn lacks_voters(&self) -> bool {
+        let lacks_majority =
+            |grant: &Grant| grant.loggers.len() - self.missing_voters(grant).len() < grant.loggers.majority();
+        self.has_leading_supervisor() && self.grant.as_ref().is_some_and(lacks_majority)
+    }
+
+    fn missing_voters(&self, grant: &Grant) -> Vec<NodeId> {
+        let missing = grant
+            .loggers
+            .iter()
+            .filter(|voter| self.running_incarnation(voter.node) != Some(voter.incarnation));
+        missing.map(|voter| voter.node).collect()
+    }
+
+    fn has_leading_supervisor(&self) -> bool {
+        let statuses = self
+            .monitor
+            .configuration
+            .nodes_of(Role::Supervisor)
+            .filter_map(|node| self.monitor.board.status(node.id));
+        statuses
+            .map(|status| &status.detail)
+            .any(|detail| matches!(detail, Detail::Supervisor { leads: true, .. }))
     }
 
     /// The incarnation that a logger reports in its status, if it has sent one. A logger starts a new
@@ -127,8 +190,7 @@ impl RecoveryMonitor {
     fn blocked_reason(&self, grant: &Grant) -> Option<String> {
         let configuration = &self.monitor.configuration;
         let status = |node: &NodeEntry| self.monitor.board.status(node.id).map(|status| &status.detail);
-        let leads = |node: &NodeEntry| matches!(status(node), Some(Detail::Supervisor { leads: true, .. }));
-        if !configuration.nodes_of(Role::Supervisor).any(leads) {
+        if !self.has_leading_supervisor() {
             let silent = configuration.nodes_of(Role::Supervisor).filter(|node| status(node).is_none());
             let silent: Vec<_> = silent.map(|node| &*node.name).collect();
             let silent = if silent.is_empty() { "none".to_owned() } else { silent.join(", ") };
@@ -136,13 +198,9 @@ impl RecoveryMonitor {
                 "no supervisor leads, so nothing can be decided: a majority of them must run and reach each other (no report from: {silent})"
             ));
         }
-        let missing: Vec<_> = grant
-            .loggers
-            .iter()
-            .filter(|voter| self.running_incarnation(voter.node) != Some(voter.incarnation))
-            .collect();
+        let missing = self.missing_voters(grant);
         if grant.loggers.len() - missing.len() < grant.loggers.majority() {
-            let names: Vec<_> = missing.iter().map(|voter| self.monitor.name(voter.node)).collect();
+            let names: Vec<_> = missing.iter().map(|node| self.monitor.name(*node)).collect();
             return Some(format!(
                 "of the {} loggers that vote in epoch {}, {} do not run, or run in another incarnation than the one that votes: the supervisors \
                  wait for an operator once the sequencer has made no progress for a while; look again then",
@@ -277,29 +335,28 @@ pub fn recover(dialect: Dialect, args: &RecoverArgs) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut out = launcher::stdout();
     let mut state = RecoveryMonitor::open(configuration, *interface)?;
-    let until = state.monitor.now().saturating_add(Nanos(patience.saturating_mul(Nanos::SECOND.0)));
-    let short = loop {
-        state.poll()?;
-        ensure!(!shutdown.requested(), "stopped; nothing was changed");
-        let now = state.monitor.now();
-        if let Some((short, since, at)) = &state.short
-            && at.since(*since) >= STABLE_TIME
-        {
-            break short.clone();
+    let mut identity = args.identity();
+    let mut short = state.wait_for_loss(*patience, false, &shutdown)?;
+    if short.is_none() && !supervisors::waiting(&state.monitor).is_empty() {
+        if !supervisors::recover(&mut state.monitor, identity.as_ref(), &mut out)? {
+            return Ok(());
         }
-        if now >= until && !supervisors::waiting(&state.monitor).is_empty() {
-            return supervisors::recover(&mut state.monitor, args.identity().as_ref(), &mut out);
+        short = state.wait_for_loss(*patience, true, &shutdown)?;
+        if short.is_none() {
+            return report_no_recovery(&state, *patience, &mut out)
+                .or_else(|error| Ok(writeln!(out, "Now {error}")?));
         }
-        if now >= until {
-            return report_no_recovery(&state, *patience, &mut out);
-        }
-    };
+        writeln!(out, "The loggers are next.\n")?;
+        // The next loss is new, and a script cannot be asked. What this run has done is no failure.
+        identity = identity.filter(|_| std::io::stdin().is_terminal());
+    }
+    let Some(short) = short else { return report_no_recovery(&state, *patience, &mut out) };
     writeln!(out, "Epoch {} was granted last; {} loggers vote.\n", short.after, short.voters.len())?;
     writeln!(out, "{}\n{}", state.table(&short), state.explanation(&short))?;
     let shown = ShownLoss::of(&state.monitor.configuration);
     let was_shown = shown.record(&loss_of(&short))?;
     check_that_votes_are_gone(&state.monitor, &short)?;
-    let Some(identity) = args.identity() else {
+    let Some(identity) = identity else {
         let (program, config) = (crate::program_name(), config.display());
         writeln!(
             out,
@@ -308,7 +365,7 @@ pub fn recover(dialect: Dialect, args: &RecoverArgs) -> anyhow::Result<()> {
         return Ok(());
     };
     ensure!(!short.present.is_empty(), "no logger is here: there is nothing to continue with");
-    ensure!(was_shown, NOT_SHOWN_BEFORE);
+    confirm_loss(was_shown)?;
     let recovery = short.accept_loss();
     let Some(signed) = identity.sign(&mut state.monitor, OperatorRequest::Recover(recovery.clone()))? else {
         return Ok(());
@@ -316,6 +373,18 @@ pub fn recover(dialect: Dialect, args: &RecoverArgs) -> anyhow::Result<()> {
     submit(&mut InstructionClient::open(dialect, &args.target)?, &recovery, &signed, &mut out)?;
     shown.clear();
     Ok(())
+}
+
+/// Fails unless the operator has seen the loss that was just printed: in an earlier run, or now at a terminal.
+fn confirm_loss(was_shown: bool) -> anyhow::Result<()> {
+    if was_shown {
+        return Ok(());
+    }
+    ensure!(
+        std::io::stdin().is_terminal(),
+        "this loss had not been shown before, so nothing was changed. Read it, and repeat the command to accept it"
+    );
+    operator::confirm("Accept this loss?", "yes")
 }
 
 fn loss_of(short: &QuorumLoss) -> Loss {

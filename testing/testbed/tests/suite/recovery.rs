@@ -66,13 +66,12 @@ fn each_loss_is_shown_before_it_is_accepted_and_the_abandoned_host_cannot_undo_t
     wipe(&hosts, &launcher::CORE_ROLES, 2);
     hosts.start(1);
     hosts.start(2);
-    for (finding, success) in
-        [("must first hear from supervisor-3", "supervisor-2 votes"), ("ITS LOG ENDS", "has started")]
-    {
-        let refusal = recover(&hosts, ACCEPT, finding).unwrap_err();
-        assert!(refusal.contains("had not been shown before"), "{refusal}");
-        recover(&hosts, ACCEPT, success).unwrap();
-    }
+    let refusal = recover(&hosts, ACCEPT, "must first hear from supervisor-3").unwrap_err();
+    assert!(refusal.contains("had not been shown before"), "{refusal}");
+    // The run that accepts the supervisors' loss goes on to show the loggers', and leaves that to the next.
+    let accepted = recover(&hosts, ACCEPT, "supervisor-2 votes").unwrap();
+    assert!(!accepted.contains("has started"), "{accepted}");
+    recover(&hosts, ACCEPT, "has started").unwrap();
     hosts.open();
     let later = hosts.place(1, "later", 5);
 

@@ -1,7 +1,7 @@
 //! The part of `lockstep recover` for supervisors that started with an empty store and will not vote until
 //! they hear from a missing peer.
 
-use super::NOT_SHOWN_BEFORE;
+use super::confirm_loss;
 use super::shown::{Loss, ShownLoss};
 use crate::operator::Identity;
 use anyhow::{Context, ensure};
@@ -32,12 +32,13 @@ pub(super) fn waiting(monitor: &ClusterMonitor) -> Vec<(NodeEntry, String)> {
 }
 
 /// Explains why the supervisors are waiting. If the operator accepts the loss, writes a waiver file for each
-/// waiting supervisor on this host, which lets it vote without hearing from the missing peers.
+/// waiting supervisor on this host, which lets it vote without hearing from the missing peers. Returns whether
+/// no supervisor waits any more.
 pub(super) fn recover(
     monitor: &mut ClusterMonitor,
     identity: Option<&Identity>,
     out: &mut impl Write,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<bool> {
     let waiting = waiting(monitor);
     for (node, problem) in &waiting {
         writeln!(out, "{}: {problem}", node.name)?;
@@ -50,7 +51,7 @@ pub(super) fn recover(
             out,
             "Nothing was changed. To continue, repeat this on the host of each waiting supervisor with --accept-loss --by NAME --why TEXT"
         )?;
-        return Ok(());
+        return Ok(false);
     };
     ensure!(
         hand_over.is_none(),
@@ -65,7 +66,7 @@ pub(super) fn recover(
         "run this on the host of a waiting supervisor, as the user that owns its data; nothing was changed"
     );
     check_that_awaited_are_gone(monitor, &waiting)?;
-    ensure!(was_shown, NOT_SHOWN_BEFORE);
+    confirm_loss(was_shown)?;
     for (node, directory) in local {
         let waiver = Waiver { reason: format!("{by}: {why}") };
         waiver.write(&directory).with_context(|| format!("cannot write into {}", directory.display()))?;
@@ -87,7 +88,12 @@ pub(super) fn recover(
         }
     }
     shown.clear();
-    Ok(writeln!(out, "Run `{} recover` again to check the loggers.", crate::program_name())?)
+    let rest = self::waiting(monitor);
+    if !rest.is_empty() {
+        let names: Vec<_> = rest.iter().map(|(node, _)| &*node.name).collect();
+        writeln!(out, "Still waiting: {}. Repeat this on their hosts.", names.join(", "))?;
+    }
+    Ok(rest.is_empty())
 }
 
 /// The problems name the awaited supervisors, and the process ids tell this incident from an earlier one.

@@ -20,6 +20,7 @@
   <field name='TargetLocationID' required='N'/>
   <field name='OnBehalfOfLocationID' required='N'/>
   <field name='DeliverToLocationID' required='N'/>
+  <field name='MessageEncoding' required='N'/>
  </header>
  <messages>
   <message name='Heartbeat' msgtype='0' msgcat='admin'>
@@ -157,6 +158,8 @@
      <field name='SecurityIDSource' required='N'/>
      <field name='SecurityType' required='N'/>
      <field name='SecurityDesc' required='N'/>
+     <field name='EncodedSecurityDescLen' required='N'/>
+     <field name='EncodedSecurityDesc' required='N'/>
      <field name='Symbol' required='N'/>
      <field name='BidPx' required='N'/>
      <field name='OfferPx' required='N'/>
@@ -181,6 +184,8 @@
     <field name='SecurityIDSource' required='N'/>
     <field name='SecurityType' required='N'/>
     <field name='SecurityDesc' required='N'/>
+    <field name='EncodedSecurityDescLen' required='N'/>
+    <field name='EncodedSecurityDesc' required='N'/>
     <field name='UnderlyingSymbol' required='N'/>
    </group>
   </message>
@@ -300,6 +305,8 @@
    <field name='SecurityResponseType' required='N'/>
    <field name='Symbol' required='N'/>
    <field name='SecurityDesc' required='N'/>
+   <field name='EncodedSecurityDescLen' required='N'/>
+   <field name='EncodedSecurityDesc' required='N'/>
    <field name='Currency' required='N'/>
    <field name='Text' required='N'/>
    <field name='LowLimitPrice' required='N'/>
@@ -572,6 +579,9 @@
    <value enum='4' description='PRE_OPEN'/>
    <value enum='5' description='PRE_CLOSE'/>
   </field>
+  <field number='347' name='MessageEncoding' type='STRING'/>
+  <field number='350' name='EncodedSecurityDescLen' type='INT'/>
+  <field number='351' name='EncodedSecurityDesc' type='DATA'/>
   <field number='367' name='QuoteSetValidUntilTime' type='UTCTIMESTAMP'/>
   <field number='368' name='QuoteEntryRejectReason' type='INT'/>
   <field number='371' name='RefTagID' type='INT'/>

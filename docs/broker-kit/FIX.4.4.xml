@@ -20,6 +20,7 @@
   <field name='TargetLocationID' required='N'/>
   <field name='OnBehalfOfLocationID' required='N'/>
   <field name='DeliverToLocationID' required='N'/>
+  <field name='MessageEncoding' required='N'/>
  </header>
  <messages>
   <message name='Heartbeat' msgtype='0' msgcat='admin'>
@@ -198,6 +199,8 @@
      <field name='SecurityIDSource' required='N'/>
      <field name='SecurityType' required='N'/>
      <field name='SecurityDesc' required='N'/>
+     <field name='EncodedSecurityDescLen' required='N'/>
+     <field name='EncodedSecurityDesc' required='N'/>
      <field name='BidPx' required='N'/>
      <field name='OfferPx' required='N'/>
      <field name='BidSize' required='N'/>
@@ -221,6 +224,8 @@
     <field name='SecurityIDSource' required='N'/>
     <field name='SecurityType' required='N'/>
     <field name='SecurityDesc' required='N'/>
+    <field name='EncodedSecurityDescLen' required='N'/>
+    <field name='EncodedSecurityDesc' required='N'/>
    </group>
   </message>
   <message name='OpenAccountRequest' msgtype='UA' msgcat='app'>
@@ -367,6 +372,8 @@
    <group name='NoRelatedSym' required='N'>
     <field name='Symbol' required='Y'/>
     <field name='SecurityDesc' required='N'/>
+    <field name='EncodedSecurityDescLen' required='N'/>
+    <field name='EncodedSecurityDesc' required='N'/>
     <field name='Currency' required='N'/>
     <field name='RoundLot' required='N'/>
     <field name='Text' required='N'/>
@@ -392,6 +399,8 @@
    <field name='SecurityResponseType' required='Y'/>
    <field name='Symbol' required='N'/>
    <field name='SecurityDesc' required='N'/>
+   <field name='EncodedSecurityDescLen' required='N'/>
+   <field name='EncodedSecurityDesc' required='N'/>
    <field name='Currency' required='N'/>
    <field name='RoundLot' required='N'/>
    <field name='Text' required='N'/>
@@ -716,6 +725,9 @@
    <value enum='4' description='PRE_OPEN'/>
    <value enum='5' description='PRE_CLOSE'/>
   </field>
+  <field number='347' name='MessageEncoding' type='STRING'/>
+  <field number='350' name='EncodedSecurityDescLen' type='INT'/>
+  <field number='351' name='EncodedSecurityDesc' type='DATA'/>
   <field number='367' name='QuoteSetValidUntilTime' type='UTCTIMESTAMP'/>
   <field number='368' name='QuoteEntryRejectReason' type='INT'/>
   <field number='371' name='RefTagID' type='INT'/>

@@ -55,6 +55,9 @@ pub struct Config {
     pub max_pending: usize,
     /// Whether trading phases are reported.
     pub follows_phases: bool,
+    /// Whether this client only looks, as a tool does that borrows another program's session. It gets no reports from
+    /// before its logon, and the session's next client gets all that it has missed, those of this connection too.
+    pub only_looks: bool,
 }
 
 impl Config {
@@ -73,6 +76,7 @@ impl Config {
             max_batches: 64,
             max_pending: 65_536,
             follows_phases: false,
+            only_looks: false,
         }
     }
 }
@@ -223,7 +227,7 @@ impl<T> Session<T> {
         let Config { comp_id, password, token, heartbeat_seconds, cancel_on_disconnect: cancel, .. } =
             &self.config;
         let mut logon = Logon {
-            last_report: self.last_report,
+            last_report: self.last_report | if self.config.only_looks { Logon::ONLY_LOOKS } else { 0 },
             heartbeat_seconds: *heartbeat_seconds,
             cancel_when: cancel.map(|(when, _)| when),
             cancel_after_ms: cancel.map_or(0, |(_, after)| after),

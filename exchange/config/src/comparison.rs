@@ -128,6 +128,28 @@ impl Venue {
         })
     }
 
+    /// Reports the sessions whose drop copies have other sources in the log. `log` must be built from events.
+    pub fn compare_drop_copies<'a>(
+        &'a self,
+        log: &'a Definitions,
+    ) -> impl Iterator<Item = Contradiction> + 'a {
+        let differs = |entry: &&SessionEntry| {
+            let logged: Vec<_> = log.copies_to(entry.id).collect();
+            log.comp_ids.contains_key(&entry.id)
+                && (logged.len() != entry.copies.len()
+                    || !logged.iter().all(|source| entry.copies.contains(source)))
+        };
+        self.sessions.iter().filter(differs).map(|entry| Contradiction {
+            entry: Entry::Session(entry.id),
+            name: format!("[[session]] \"{}\"", entry.comp_id),
+            what: "its drop_copy differs from the log".to_owned(),
+            remedy: format!(
+                "The log's value applies. To have the exchange follow the file: lockstep define --session {}",
+                entry.comp_id
+            ),
+        })
+    }
+
     /// Reports limits that are higher in the file than in the log, because editing the file does not raise
     /// them in a running exchange. A lower value in the file is just the initial limit and is not reported.
     fn compare_engine_limits(&self, log: &Definitions, found: &mut Comparison) {

@@ -1,16 +1,18 @@
 //! Collects the reference data in the log (participants, accounts, sessions and instruments), so that it can
 //! be compared with the configuration.
 
-use crate::{CurrencyEntry, Venue};
+use crate::{CurrencyEntry, DropCopyEntry, Venue};
 use exchange_messages::auction::PriceControls;
 use exchange_messages::keys::KeyId;
 use exchange_messages::market::MarketTerms;
-use exchange_messages::terms::{Bands, InstrumentTerms, LeadMarketMaker, Permission, RiskLimits};
+use exchange_messages::terms::{
+    Bands, DropCopy, InstrumentTerms, LeadMarketMaker, MassScope, Permission, RiskLimits,
+};
 use exchange_messages::{
     AccountId, Command, CompId, CurrencyCode, CurrencyId, EventData, InstrumentId, ParticipantId,
     ParticipantName,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::{Attachments, SessionId};
 
 /// The reference data defined in the log. A node builds it from all events, or from a snapshot and the events
@@ -39,6 +41,8 @@ pub struct Definitions {
     pub(super) price_controls: BTreeMap<InstrumentId, PriceControls>,
     pub(super) limits: BTreeMap<(AccountId, InstrumentId), RiskLimits>,
     pub(super) permissions: BTreeMap<(AccountId, InstrumentId), Permission>,
+    /// Each drop copy session with a source, as its scope and subject.
+    drop_copies: BTreeSet<(SessionId, MassScope, u32)>,
     /// The engine limits, keyed by `EngineLimit` discriminant. The log records them since rules version 4.
     pub(super) engine_limits: BTreeMap<u8, u32>,
 }
@@ -73,6 +77,13 @@ impl Definitions {
             }
             EventData::PermissionChanged(changed) if !{ changed.instrument }.is_contract() => {
                 self.permissions.insert((changed.account, changed.instrument), changed.permission);
+            }
+            EventData::DropCopyChanged(changed) => {
+                let source = (changed.session, changed.scope, changed.subject);
+                match changed.copies {
+                    DropCopy::Given => self.drop_copies.insert(source),
+                    DropCopy::Ended => self.drop_copies.remove(&source),
+                };
             }
             EventData::LimitRaised(raised) => {
                 self.engine_limits.insert(raised.limit as u8, raised.value);
@@ -147,7 +158,13 @@ impl Definitions {
         }
     }
 
-    /// Whether the log already has the account or participant that `command` defines, in the same form.
+    /// Whose reports are copied to this session. It needs definitions that were built from events.
+    pub fn copies_to(&self, session: SessionId) -> impl Iterator<Item = DropCopyEntry> {
+        let own = self.drop_copies.iter().filter(move |(to, ..)| *to == session);
+        own.map(|&(_, scope, subject)| DropCopyEntry { scope, subject })
+    }
+
+    /// Whether the log already has the account, participant or drop copy that `command` defines, in the same form.
     #[must_use]
     pub fn has_definition(&self, command: &Command<'_>) -> bool {
         match command {
@@ -156,6 +173,9 @@ impl Definitions {
             }
             Command::DefineParticipant(body) => {
                 self.participants.get(&{ body.participant }) == Some(&Some(body.name))
+            }
+            Command::SetDropCopy(body) if body.copies == DropCopy::Given => {
+                self.drop_copies.contains(&(body.session, body.scope, body.subject))
             }
             _ => false,
         }

@@ -9,6 +9,7 @@ use super::market::{
 use crate::parse_scaled;
 use crate::raw::{self, File};
 use ::calendar::SessionSchedule;
+use exchange_messages::customers::FIRST_CREATED;
 use exchange_messages::terms::{CancelOnDisconnect, Checks, InstrumentTerms, MOST_DROP_COPIES, MassScope};
 use exchange_messages::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, ParticipantName, Qty,
@@ -202,10 +203,9 @@ fn copied(
 ) -> Result<Vec<DropCopyEntry>, String> {
     let mut copies = Vec::new();
     for id in &asked.participants {
-        copies.push(DropCopyEntry {
-            scope: MassScope::Participant,
-            subject: participant(participants, *id)?.0,
-        });
+        // Customers are not in the file. The exchange rejects one that it does not know.
+        let subject = if *id >= FIRST_CREATED { *id } else { participant(participants, *id)?.0 };
+        copies.push(DropCopyEntry { scope: MassScope::Participant, subject });
     }
     for id in &asked.accounts {
         let there = file.account.iter().any(|account| account.get_ref().id == *id);

@@ -3,9 +3,11 @@
 
 mod commands;
 mod contracts;
+mod naming;
 mod phrases;
 
 pub use commands::{describe_command, kind_of, kinds};
+pub use naming::{misnamed_object, with_names};
 
 use exchange_messages::contracts::Contract;
 use exchange_messages::operators::{Balance, Debt, Echo};

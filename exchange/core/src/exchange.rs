@@ -618,6 +618,7 @@ impl Exchange {
                 reject_command(kind, RejectReason::OutOfRange, context);
             }
             _ if !self.take_approval(context) => reject_command(kind, RejectReason::TooLate, context),
+            _ if let Some(reason) = self.misnamed_object(context) => reject_command(kind, reason, context),
             Command::NewOrder(_) | Command::CancelOrder(_) | Command::ReplaceOrder(_) => {
                 unreachable!("the caller executes what is about one order")
             }
@@ -664,6 +665,7 @@ impl Exchange {
                 }
                 let before = self.rules;
                 self.set_rules(version.rules);
+                self.derive_notations();
                 if self.rules.market_orders_name_no_price() && !before.market_orders_name_no_price() {
                     self.separate_market_orders();
                     self.begin_price_states();

@@ -1,6 +1,6 @@
 //! Reads the log's current definitions, such as instruments, without replaying it from the beginning.
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use archive::{ClientError, HistoryClient};
 use exchange_messages::{EventData, ExchangeEvent};
 use seal::Peer;
@@ -11,12 +11,27 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Alignment of events in the journal.
 const EVENT_ALIGNMENT: usize = 8;
 
-/// Calls `handle` for the definitions in the logger's newest snapshot, if any, and then for every synced
-/// event after it. Returns the number of the last event covered.
+/// Builds a summary of the cluster's present history from one of `loggers`, which must be all of them. `apply` adds the
+/// definitions in the newest snapshot, and every event after it. Also returns the number of the last event covered.
 ///
 /// # Errors
-/// The logger does not respond, or has an event that is unknown to this release and not safe to skip.
-pub fn read_definitions(
+/// No logger is known to have that history, or it has an event that is unknown to this release and not safe to skip.
+pub fn read_definitions<T: Default>(
+    loggers: &[Peer],
+    apply: impl Fn(&mut T, &EventData<'_>, Attachments<'_>),
+) -> anyhow::Result<(T, Outbound)> {
+    let mut reasons = Vec::new();
+    for logger in archive::current_loggers(loggers)? {
+        let mut summary = T::default();
+        match read_from(logger, &mut |data, attached| apply(&mut summary, data, attached)) {
+            Ok(last) => return Ok((summary, last)),
+            Err(error) => reasons.push(format!("{error:#}")),
+        }
+    }
+    bail!("no logger returned the definitions of the log: {}", reasons.join("; "))
+}
+
+fn read_from(
     logger: Peer,
     handle: &mut dyn FnMut(&EventData<'_>, Attachments<'_>),
 ) -> anyhow::Result<Outbound> {
@@ -27,7 +42,7 @@ pub fn read_definitions(
         read_events(beginning.definitions(), 1, handle)?;
         next = beginning.info().outbound;
     }
-    let last = client.last_synced_event()?;
+    let last = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.last_event()?;
     let mut last_read = Outbound(next.0.saturating_sub(1));
     if last_read < last {
         let mut events = match client.follow_events(next) {

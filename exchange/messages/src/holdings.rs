@@ -13,7 +13,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 pub const MAX_HOLDINGS: usize = 100;
 
 attachments! {
-    /// The pagination offset: the number of balances and positions to skip.
+    /// The pagination offset: the number of balances and positions to skip. Since rules version 11, a request that names
+    /// all instruments lists only positions in contracts, and this is the id of the first.
     FirstHolding(u32);
     /// The [`FirstHolding`] offset of the next page; 0 if this is the last page.
     NextHolding(u32);

@@ -1,7 +1,7 @@
 //! Attachments for operator commands and their events. Since rules version 7.
 
 use crate::attachment::attachments;
-use crate::{AccountId, AttachmentKind, Command, CurrencyId, InstrumentId};
+use crate::{AccountId, AttachmentKind, Command, CurrencyCode, CurrencyId, InstrumentId, Symbol};
 use wire::attachment::{Attachment, HEAD_LEN, TRAILER_LEN};
 use wire::{AttachmentBuffer, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -24,6 +24,35 @@ attachments! {
 
 /// The rules version that [`AllKeys`] and [`Unchanged`] need. Earlier ones ignore them.
 pub const SCOPED_SINCE: wire::Rules = wire::Rules(11);
+
+/// The symbol under which an operator has looked up the instrument of a command. Since rules version 11, the engine
+/// rejects the command if that instrument has another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct NamedInstrument {
+    /// The id in the command.
+    pub instrument: InstrumentId,
+    /// The symbol that the operator means.
+    pub symbol: Symbol,
+}
+
+impl Attachment for NamedInstrument {
+    const KIND: u8 = AttachmentKind::NamedInstrument as u8;
+}
+
+/// Like [`NamedInstrument`], for the currency of a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct NamedCurrency {
+    /// The id in the command.
+    pub currency: CurrencyId,
+    /// The code that the operator means.
+    pub code: CurrencyCode,
+}
+
+impl Attachment for NamedCurrency {
+    const KIND: u8 = AttachmentKind::NamedCurrency as u8;
+}
 
 /// Identifies one of an account's cash or share balances.
 #[derive(

@@ -258,4 +258,12 @@ behaviours! {
     marks_reached_stops since 11;
     /// A replace may repeat a condition that has triggered, and a trailing stop can be replaced without a last price.
     replaces_any_stop since 11;
+    /// An operator's command is rejected if its instrument or currency has another name than the one that it carries.
+    checks_names_of_objects since 11;
+    /// A report about a contract carries its symbol, currency and decimals.
+    reports_name_contracts since 11;
+    /// The pages of an account's positions begin at a contract, not at a count that changes when a position closes.
+    pages_positions_by_contract since 11;
+    /// The ITCH feed gives every new instrument the lowest free locate code.
+    has_low_locate_codes since 11;
 }

@@ -1,7 +1,7 @@
 //! Rebuilds the exchange's state at a past point in time from the loggers' snapshots and log.
 
 use app::{Divergence, EventSink, Replica};
-use archive::{ClientError, HistoryClient, SnapshotStore};
+use archive::{ClientError, HistoryClient, NoCurrentLogger, SnapshotStore, current_loggers};
 use engine_state::snapshots::{self, Unusable};
 use engine_state::{Moment, catch_panic};
 use exchange::{Exchange, Limits, LimitsError};
@@ -18,6 +18,9 @@ pub enum PointInTimeError {
     /// No logger has sent the needed history.
     #[error("no logger sends the needed history; the last error was: {0}")]
     Loggers(#[from] ClientError),
+    /// No logger is known to have the cluster's present history.
+    #[error(transparent)]
+    Outdated(#[from] NoCurrentLogger),
     /// No logger is known.
     #[error("no logger is known")]
     Nobody,
@@ -58,7 +61,7 @@ impl PointInTimeReplay {
     /// No logger can supply the required history, or it cannot be executed.
     pub fn state_at(&mut self, at: Nanos, upto: Position) -> Result<&Replica<Exchange>, PointInTimeError> {
         let mut last_error = PointInTimeError::Nobody;
-        for logger in self.loggers.clone() {
+        for logger in current_loggers(&self.loggers)? {
             // After a panic, the replay begins again without the command that caused it.
             let executed = loop {
                 let known = self.skipped.len();
@@ -68,29 +71,24 @@ impl PointInTimeReplay {
                 }
             };
             match executed {
-                Ok(()) => break,
+                Ok(()) => {
+                    let reached = |replica: &&Replica<Exchange>| replica.stream_state().timestamp() <= at;
+                    return self.replica.as_deref().filter(reached).ok_or(last_error);
+                }
                 Err(error @ PointInTimeError::Loggers(_)) => last_error = error,
                 Err(error) => return Err(error),
             }
         }
-        let reached = |replica: &Replica<Exchange>| replica.stream_state().timestamp() <= at;
-        self.replica.as_deref().filter(|replica| reached(replica)).ok_or(last_error)
+        Err(last_error)
     }
 
-    /// Returns the position of the command that produced the newest event at any reachable logger. That
-    /// position is committed.
+    /// Returns the position of the command that produced the cluster's newest event. That position is committed.
     ///
     /// # Errors
-    /// No logger responds.
+    /// No logger is known to have the cluster's present history.
     pub fn last(&self) -> Result<Position, PointInTimeError> {
-        let (mut last, mut last_error) = (None, PointInTimeError::Nobody);
-        for logger in &self.loggers {
-            match last_cause(*logger) {
-                Ok(position) => last = last.into_iter().chain([position]).max_by_key(|position| position.seq),
-                Err(error) => last_error = error.into(),
-            }
-        }
-        last.ok_or(last_error)
+        let newest = current_loggers(&self.loggers)?.into_iter().next().ok_or(PointInTimeError::Nobody)?;
+        Ok(last_cause(newest)?)
     }
 
     /// Takes the state that was rebuilt last.
@@ -198,9 +196,9 @@ fn time_resets(logger: Peer, upto: Position) -> Result<Vec<(Seq, Nanos)>, Client
     Ok(state.map(|state| state.time_resets().to_vec()).unwrap_or_default())
 }
 
-/// Returns the position of the command that produced the logger's last synced event.
+/// Returns the position of the command that produced the logger's last event.
 fn last_cause(logger: Peer) -> Result<Position, ClientError> {
-    let last = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.last_synced_event()?;
+    let last = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.last_event()?;
     if last == Outbound(0) {
         return Ok(Position::GENESIS);
     }

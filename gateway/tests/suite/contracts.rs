@@ -98,7 +98,7 @@ fn definitions_and_lists_show_a_contract_until_it_is_removed_also_after_a_snapsh
             plain.has("55=RAIN|15=USD|58=tick 0.01; cap 1.00; expiry 20270115-09:00:00.000|5060="),
             "{plain}"
         );
-        assert_eq!(plain.get(107), QUESTION);
+        assert_eq!((plain.get(107), plain.get(351)), (&*QUESTION.replace('ü', "?"), QUESTION));
         assert!(define(&mut harness, "Y").has("5060=1.00|5061=20270115-09:00:00.000|5062="));
         settle(&mut harness, contract, 25);
         let settled = define(&mut harness, "Y");
@@ -198,13 +198,18 @@ fn many_positions_come_in_pages() {
     }
     ask_for_positions(&mut harness, LONG, "1=11");
     assert!(harness.take_messages(LONG)[0].has("35=AO|729=1|5059="));
-    let mut symbols = std::collections::BTreeSet::new();
-    for (cursor, acknowledgement) in [(0, "729=1|5059=30"), (30, "729=0|5059=")] {
+    let (mut symbols, mut cursor) = (std::collections::BTreeSet::new(), "0".to_owned());
+    for acknowledgement in ["729=1", "729=0|5059="] {
         ask_for_positions(&mut harness, LONG, &format!("1=11|5059={cursor}"));
-        let count = harness.expect_message(LONG, acknowledgement).number(727);
+        let answer = harness.expect_message(LONG, acknowledgement);
+        let count = answer.number(727);
+        cursor = answer.get(5059).to_owned();
         let reports = harness.take_messages(LONG);
         assert_eq!(reports.len() as u64, count);
         assert!(reports.iter().all(|report| symbols.insert(report.get(55).to_owned())));
+        // A position that was reported closes before the next page.
+        let closed = reports[0].get(55);
+        trade(&mut harness, &format!("close-{closed}"), (SHORT, LONG), &format!("55={closed}|38=1|44=0.40"));
     }
     assert_eq!(symbols.len(), 35);
 }
@@ -272,11 +277,12 @@ fn lost_reports_about_a_removed_contract_are_resent_by_another_gateway_but_posit
 }
 
 #[test]
-fn a_gateway_that_never_knew_a_removed_contract_says_so_instead_of_reporting_wrong_figures() {
+fn a_gateway_that_never_knew_a_removed_contract_still_reports_its_fills_and_its_settlement() {
     let (mut harness, contract) = start(Version::Fix44);
-    trade(&mut harness, "open", (LONG, SHORT), "55=RAIN|38=10|44=0.40");
+    ask(&mut harness, LONG, "D", "11=b|55=RAIN|54=1|40=2|38=10|44=0.40");
     harness.disconnect(LONG);
     harness.settle();
+    ask(&mut harness, SHORT, "D", "11=s|55=RAIN|54=2|40=2|38=10|44=0.40");
     settle(&mut harness, contract, 100);
     end_day(&mut harness);
     harness.take_snapshot();
@@ -285,8 +291,8 @@ fn a_gateway_that_never_knew_a_removed_contract_says_so_instead_of_reporting_wro
     harness.settle();
     harness.connect(LONG, 1);
     harness.settle();
-    let news = harness.expect_later(LONG, "35=B|148=Reports are missing");
-    assert!(news.get(58).contains(&format!("removed contract {contract}")), "{news}");
+    harness.expect_later(LONG, "35=8|150=F|55=RAIN|31=0.40|32=10");
+    harness.expect_later(LONG, "35=AP|325=Y|55=RAIN|15=USD|730=1.00");
 }
 
 #[test]

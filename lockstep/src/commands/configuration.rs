@@ -2,13 +2,17 @@
 //! before any node loads the file. `lockstep calendar` shows the upcoming steps of the trading calendar.
 
 use anyhow::{Context, bail, ensure};
+use archive::HistoryClient;
 use exchange_config::{Comparison, Contradiction, Definitions, ExchangeConfiguration as _};
-use exchange_messages::EventData;
+use exchange_messages::{Command, ExchangeFrame as _};
 use launcher::stdout;
 use node::{Clock, Configuration};
 use std::io::Write;
 use std::path::PathBuf;
-use wire::{Attachments, Outbound};
+use std::time::Duration;
+use wire::{Event, Frame, Outbound, Position, prelude};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Prints the configuration's security gaps, and how it differs from the log.
 ///
@@ -18,8 +22,14 @@ pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
     let (file, mut out) = (configuration.path.display(), stdout());
     super::exposure::print(configuration, &mut out)?;
     let (log, upto) = definitions(configuration)?;
+    ensure!(
+        logged_cluster(configuration)? == configuration.cluster_id(),
+        "{file} contradicts the log: name = \"{}\", but the log is that of a cluster with another name. Restore the name: a node with this file would refuse its data",
+        configuration.name
+    );
     let Comparison { contradictions, mut differences, additions, .. } = configuration.venue().compare(&log);
     differences.extend(configuration.venue().compare_protection(&log));
+    differences.extend(configuration.venue().compare_drop_copies(&log));
     if contradictions.is_empty() && differences.is_empty() && additions.is_empty() {
         writeln!(out, "{file} says the same as the log (up to event {upto})")?;
         return Ok(());
@@ -52,26 +62,29 @@ pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fetches the reference data defined in the log from the first logger that responds. Also returns the number
-/// of the last event covered.
-pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
-    read_log(configuration, Definitions::handle_attached)
-}
-
-/// Like [`definitions`], but builds any summary of the events, to which `apply` adds each.
-pub(super) fn read_log<T: Default>(
-    configuration: &Configuration,
-    apply: impl Fn(&mut T, &EventData<'_>, Attachments<'_>),
-) -> anyhow::Result<(T, Outbound)> {
-    let mut reasons = Vec::new();
-    for logger in configuration.event_peers() {
-        let mut log = T::default();
-        match follower::read_definitions(logger, &mut |data, attached| apply(&mut log, data, attached)) {
-            Ok(last) => return Ok((log, last)),
-            Err(error) => reasons.push(format!("{error:#}")),
+/// The id of the cluster that has written the log, from the newest snapshot or else from the first frames.
+fn logged_cluster(configuration: &Configuration) -> anyhow::Result<u64> {
+    let logger = *archive::current_loggers(&configuration.loggers())?.first().context("no logger answers")?;
+    let connect = || HistoryClient::connect(logger, CONNECT_TIMEOUT);
+    let mut client = connect()?;
+    if let Some(newest) = client.list_snapshots()?.last() {
+        return Ok(client.fetch_metadata(newest.position.seq, newest.position)?.info().cluster);
+    }
+    let mut events = connect()?.follow_events(Outbound(1))?;
+    let piece = events.next_piece()?;
+    let first = Event::read(piece.get(..prelude::peek(piece)?.length.into()).unwrap_or_default())?;
+    let mut frames = client.fetch_log(Position::GENESIS, first.cause())?;
+    while let Some(bytes) = frames.next_frame()? {
+        if let Ok(Command::EpochStart(start)) = Frame::read(bytes)?.command() {
+            return Ok(start.cluster);
         }
     }
-    bail!("no logger returned the definitions of the log: {}", reasons.join("; "))
+    bail!("the log does not begin with the start of an epoch")
+}
+
+/// Fetches the reference data defined in the log. Also returns the number of the last event covered.
+pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
+    follower::read_definitions(&configuration.loggers(), Definitions::handle_attached)
 }
 
 /// The options of `lockstep calendar`.

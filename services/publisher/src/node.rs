@@ -10,7 +10,7 @@ use crate::fix_feed::{SessionSender, UpdateCollector, UpdateSender};
 use crate::repair::Scrubber;
 use crate::{Feed, FeedChannel, checkpoint};
 use anyhow::Context;
-use archive::{ClientError, HistoryClient};
+use archive::HistoryClient;
 use exchange_config::ExchangeConfiguration as _;
 use follower::{Checkpoints, EventPosition, FollowerNode, Received, View};
 use market::{CandleStore, ClosedCandle};
@@ -96,7 +96,7 @@ impl PublisherNode {
             candles,
             closed_candles: Vec::new(),
             removed_contracts: Vec::new(),
-            loggers: configuration.event_peers(),
+            loggers: configuration.loggers(),
             limits,
             checkpoints: Some(Checkpoints::of(started, checkpoint::version(format))),
             data: configuration.data_of(&started.node),
@@ -200,9 +200,8 @@ impl PublisherNode {
         match (self.state, received) {
             (PublishState::Live, _) | (_, Received::Nobody) => return,
             (PublishState::Starting, Received::Events(_)) => {
-                let last =
-                    ::archive::without_outdated(&self.loggers).into_iter().filter_map(last_event).max();
-                self.state = last.map_or(PublishState::Starting, PublishState::CatchingUp);
+                self.state =
+                    last_event(&self.loggers).map_or(PublishState::Starting, PublishState::CatchingUp);
                 return;
             }
             (PublishState::CatchingUp(last), Received::Events(_)) if self.position.outbound < last => return,
@@ -282,14 +281,10 @@ impl FollowerNode for PublisherNode {
     }
 }
 
-/// The number of a logger's last event, if it answers.
-fn last_event(logger: Peer) -> Option<Outbound> {
-    // A request for events that do not exist yet is answered with the last event number.
-    let beyond = Outbound(u64::MAX >> 1);
-    match HistoryClient::connect(logger, CONNECT).and_then(|client| client.follow_events(beyond)) {
-        Err(ClientError::EventsEnd { last, .. }) => Some(last),
-        _ => None,
-    }
+/// The number of the cluster's last event, if the loggers can tell.
+fn last_event(loggers: &[Peer]) -> Option<Outbound> {
+    let logger = *::archive::current_loggers(loggers).ok()?.first()?;
+    HistoryClient::connect(logger, CONNECT).and_then(HistoryClient::last_event).ok()
 }
 
 /// Capacities that match the engine's limits.

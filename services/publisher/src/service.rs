@@ -85,7 +85,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             follower::start_scrubber(started, move |pace| scrubber.pass(pace))
                 .context("cannot start the thread that checks the files")?;
             if let Some(sessions) = sessions.filter(|_| position.outbound.0 > 0) {
-                let (loggers, shutdown) = (configuration.event_peers(), shutdown.clone());
+                let (loggers, shutdown) = (configuration.loggers(), shutdown.clone());
                 let send = move || sessions.send_earlier(&loggers, position.outbound, &shutdown);
                 let spawned = std::thread::Builder::new().name("sessions".to_owned()).spawn(send);
                 spawned.context("cannot start the thread that reads the created sessions")?;

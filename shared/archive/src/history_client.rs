@@ -306,6 +306,19 @@ impl HistoryClient {
         }
     }
 
+    /// Returns the number of the logger's last event, even if that is not synced yet.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub fn last_event(self) -> Result<Outbound, ClientError> {
+        // The rejection of an event that cannot exist names the last one.
+        match self.follow_events(Outbound(u64::MAX >> 1)) {
+            Err(ClientError::EventsEnd { last, .. }) => Ok(last),
+            Err(error) => Err(error),
+            Ok(stream) => Err(stream.client.unexpected(&Reply::Following)),
+        }
+    }
+
     /// Returns the number of the last event that the logger has synced to disk.
     ///
     /// # Errors

@@ -13,7 +13,8 @@
 //!   from a [`HistorySource`]. [`HistoryFetcher`] implements that trait over TCP, on a background thread.
 //! - [`ReportSource`] and [`ReportFetcher`] fetch reports that clients missed. [`EventSource`] and
 //!   [`EventFetcher`] fetch the complete event stream.
-//! - [`Survey`] decides from every logger's [`LoggerState`] which of them a follower may read.
+//! - [`Survey`] decides from every logger's [`LoggerState`] which of them a follower may read, and
+//!   [`current_loggers`] makes that choice once.
 //!   [`ReadBarrier`] asks them what a linearizable read must include.
 //! - A checkpoint ([`encode_checkpoint`]) is the equivalent of a snapshot for nodes that build their state
 //!   from events. Each logger stores the latest checkpoint of each role.
@@ -38,6 +39,7 @@
 mod catch_up;
 mod checkpoint;
 mod connection;
+mod current_loggers;
 mod damage_reports;
 mod error;
 mod event_source;
@@ -57,6 +59,7 @@ mod throttled_writer;
 
 pub use catch_up::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
 pub use checkpoint::{CheckpointError, CheckpointInfo, decode_checkpoint, encode_checkpoint, write_whole};
+pub use current_loggers::{NoCurrentLogger, current_loggers, latest_epoch};
 pub use damage_reports::DamageReports;
 pub use error::{SnapshotError, SnapshotFault};
 pub use event_source::{EventComputer, EventFetcher, EventSource, FetchedEvent, NoEventSource};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use wire::{Epoch, Nanos, Outbound, Position};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// After this long without an answer, the client connects again. A connection that has outlived a partition
 /// would otherwise stay silent until TCP's next retransmission, which can be many seconds away.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -115,16 +115,21 @@ impl StateClient {
     }
 }
 
-/// Asks all `loggers` once, and returns them without those that are known to be behind another one's epoch.
-/// Such a logger may hold a history that an operator has given up. A logger that does not answer stays in the
-/// list, so that the caller can report why it is of no use.
+/// Asks all `loggers` at once. Returns the state and its age of each that has answered, in their order.
+pub(crate) fn ask_all(loggers: &[Peer]) -> Vec<Option<(LoggerState, Nanos)>> {
+    std::thread::scope(|scope| {
+        let ask = |logger: Peer| scope.spawn(move || StateClient::new(logger).ask().ok());
+        let threads: Vec<_> = loggers.iter().copied().map(ask).collect();
+        threads.into_iter().map(|thread| thread.join().ok().flatten()).collect()
+    })
+}
+
+/// Returns `loggers` without those that are known to be behind another one's epoch, for a reader that is to get
+/// whatever is left of a cluster. Others use [`current_loggers`](crate::current_loggers). A logger that does not answer
+/// stays in the list, so that the caller can report why it is of no use.
 #[must_use]
 pub fn without_outdated(loggers: &[Peer]) -> Vec<Peer> {
-    let state_of = |logger: Peer| StateClient::new(logger).ask().ok().map(|(state, _)| state);
-    let states: Vec<_> = std::thread::scope(|scope| {
-        let threads: Vec<_> = loggers.iter().map(|logger| scope.spawn(move || state_of(*logger))).collect();
-        threads.into_iter().map(|thread| thread.join().ok().flatten()).collect()
-    });
+    let states: Vec<_> = ask_all(loggers).into_iter().map(|answer| answer.map(|(state, _)| state)).collect();
     let latest = states.iter().flatten().map(|state| state.last.epoch).max();
     let is_outdated = |state: &LoggerState| Some(state.last.epoch) < latest;
     let usable = loggers.iter().zip(&states).filter(|(_, state)| !state.as_ref().is_some_and(is_outdated));

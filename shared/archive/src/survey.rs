@@ -233,6 +233,17 @@ impl Survey {
         self.majority_at.is_some_and(|at| self.is_fresh(now, at))
     }
 
+    /// Whether a journal has the events of all that was committed at the time `at`.
+    pub(crate) fn has_events_as_of(&self, at: Nanos) -> bool {
+        self.targets.iter().any(|target| target.at >= at && target.events.is_some())
+            || self.current_as_of >= Some(at)
+    }
+
+    /// Whether this logger has a journal of the latest epoch.
+    pub(crate) fn has_journal(&self, now: Nanos, logger: SocketAddr) -> bool {
+        self.journals(now).any(|(other, ..)| other == logger)
+    }
+
     fn has_evidence(&self, now: Nanos) -> bool {
         self.evidence == Evidence::NoLaterEpoch || self.has_majority(now)
     }

@@ -32,6 +32,8 @@ pub struct Taken {
     snapshot: Option<Seq>,
     /// A description of any damage found in data from earlier runs, including the remedy.
     pub damage: Option<String>,
+    /// Whether a majority of the loggers has confirmed that this is the cluster's present history.
+    is_confirmed: bool,
 }
 
 /// Formats a summary to be printed after the backup's location: "… has the frames up to …".
@@ -43,7 +45,14 @@ impl fmt::Display for Taken {
         write!(
             f,
             "has the frames up to {last} ({new} are new, from {logger}) and the events up to {last_event}. Newest snapshot: {snapshot}."
-        )
+        )?;
+        if !self.is_confirmed {
+            write!(
+                f,
+                " No majority of the loggers has answered, so the cluster may have a later history than {logger}."
+            )?;
+        }
+        Ok(())
     }
 }
 
@@ -69,11 +78,17 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
     std::thread::park_timeout(EVENT_DELAY);
     let (mut offers, mut errors) = (Vec::new(), Vec::new());
     // A logger that an operator has given up may have the longest log.
-    let usable = archive::without_outdated(&configuration.loggers());
+    let current = archive::current_loggers(&configuration.loggers());
+    let is_confirmed = current.is_ok();
+    // The last logger of a cluster is most worth a backup.
+    let usable = current.unwrap_or_else(|_| archive::without_outdated(&configuration.loggers()));
     for logger in configuration.event_loggers() {
         let peer = configuration.peer(logger);
         if usable.iter().all(|other| other.address != peer.address) {
-            errors.push(format!("{}: its log is behind the cluster's epoch", logger.name));
+            errors.push(format!(
+                "{}: it does not answer, or its log is behind the cluster's epoch",
+                logger.name
+            ));
             continue;
         }
         match Offer::of(peer) {
@@ -90,6 +105,7 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
                     logger: (*name).clone(),
                     frames: (before, backup.frames.last().seq),
                     last_event: backup.events.last().seq,
+                    is_confirmed,
                     snapshot: offer.snapshots.last().map(|last| last.seq),
                     damage: damage.map(|damage| {
                         format!("the backup {to} is damaged: {damage}. Make a new one in an empty place")
@@ -131,15 +147,8 @@ impl Offer {
     fn of(logger: Peer) -> anyhow::Result<Self> {
         let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
         let snapshots = client.list_snapshots()?;
-        // Find the logger's last event by requesting one that cannot exist: the rejection names the last
-        // stored event, even if it is not synced yet. Asking for the last synced event instead would leave
-        // the backup behind when the logger's disk is slow.
-        let last_event =
-            match HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(Outbound(u64::MAX)) {
-                Err(ClientError::EventsEnd { last, .. }) => last,
-                Err(error) => return Err(error.into()),
-                Ok(_) => bail!("its journal of events has no end"),
-            };
+        // The last synced event would leave the backup behind when the logger's disk is slow.
+        let last_event = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.last_event()?;
         ensure!(last_event != Outbound(0), "it has no events yet");
         let (mut committed, mut allows_packing) = (Position::GENESIS, false);
         read_events(client.follow_events(last_event)?, last_event, last_event, &mut |event, bytes| {

@@ -384,10 +384,10 @@ impl Orders {
         }
     }
 
-    /// Orders of an earlier run, or of another program that has used the session, may still rest and be filled, cancelled or expire. After
+    /// Orders of an earlier run may still rest and be filled, cancelled or expire, and the console leaves all its reports behind. After
     /// a power failure, the last requests of a run are answered only when the exchange is up again.
     fn is_of_earlier_run(&mut self, report: &ExchangeReport<'_>) -> bool {
-        let is_foreign = b"F4C".contains(&report.exec_type) && !ClientOrderIds::is_of_a_run(report.cl_ord_id);
+        let is_foreign = !ClientOrderIds::is_of_a_run(report.cl_ord_id);
         let is_earlier = is_foreign || self.cl_ord_ids.is_earlier(report.cl_ord_id);
         self.counters.of_earlier_runs += u64::from(is_earlier);
         is_earlier

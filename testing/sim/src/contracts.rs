@@ -136,7 +136,7 @@ impl ContractOperator for Simulation {
     }
 }
 
-fn listing(symbol: &str, expiry: Nanos, act: OperatorAction) -> AdminCommand {
+pub(crate) fn listing(symbol: &str, expiry: Nanos, act: OperatorAction) -> AdminCommand {
     let mut attached = AttachmentBuffer::default();
     attached.add_bytes(AttachmentKind::Description, symbol.as_bytes());
     attached.add_bytes(AttachmentKind::FeeSchedule, Fees { maker: -300, taker: 700 }.as_bytes());

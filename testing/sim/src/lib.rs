@@ -5,6 +5,7 @@
 pub mod clients;
 mod contracts;
 mod ledger;
+mod lookups;
 pub mod plans;
 mod reports;
 

@@ -7,7 +7,7 @@ use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use node::configuration::Durability;
 use simulator::faults::{InjectedFault, PlannedFault};
-use simulator::plan::{Plan, Subject, configuration_text};
+use simulator::plan::{Lookups, Plan, Subject, configuration_text};
 use simulator::random::Random;
 use std::fmt;
 use std::fmt::Write;
@@ -249,6 +249,16 @@ pub fn with_network_faults(seed: u64) -> Plan {
 #[must_use]
 pub fn with_recovery(seed: u64) -> Plan {
     Plan::recovery(EXCHANGE, seed)
+}
+
+/// A recovery, during which an operator ends contracts that it looks up in any logger.
+#[must_use]
+pub fn with_lookups(seed: u64, lookups: Lookups) -> Plan {
+    let sections = |clients, random: &mut Random| {
+        market_text(clients, random).replace("instruments = 16", "instruments = 256")
+    };
+    let plan = Plan::recovery(Subject { sections, ..EXCHANGE }, seed);
+    Plan { lookups: Some(lookups), ..plan }
 }
 
 /// [`Plan::removals`] for the exchange.

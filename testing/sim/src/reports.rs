@@ -40,6 +40,7 @@ pub struct Record {
     requests: BTreeMap<(SessionId, ClOrdId), u64>,
     /// Those among them that were rejected because their gateway had lost the session.
     late: BTreeMap<(SessionId, ClOrdId), u64>,
+    pub(crate) symbols: crate::lookups::ListedSymbols,
 }
 
 impl Record {

@@ -193,6 +193,17 @@ impl<W: Workload> Simulation<W> {
         }
     }
 
+    /// Searches the journal of the `nth` logger from its end, whatever history it holds. The loggers take turns.
+    pub fn find_last_in_journal<T>(
+        &self,
+        nth: usize,
+        find: impl Fn(&wire::Event<'_>) -> Option<T>,
+    ) -> Option<T> {
+        let loggers = self.loggers();
+        let journal = self.disks[loggers[nth % loggers.len()]].as_ref()?.events.borrow();
+        journal.written().iter().rev().find_map(|bytes| find(&wire::Event::read_verified(bytes).ok()?))
+    }
+
     /// Multicasts an instruction in the control group, from the host of this node.
     pub fn send_instruction(&mut self, at: usize, id: u64, what: OperatorRequest) {
         let cluster = self.configuration.cluster_id();

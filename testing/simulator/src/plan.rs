@@ -38,6 +38,15 @@ pub struct DiskTiming {
     pub jitter: Nanos,
 }
 
+/// How an operator's command refers to an object that it has looked up in a logger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookups {
+    /// By its id and its name.
+    Named,
+    /// By its id alone. The checks must find the consequences.
+    ById,
+}
+
 /// The plan of a run.
 #[derive(Debug)]
 pub struct Plan {
@@ -86,6 +95,8 @@ pub struct Plan {
     pub has_greedy_member: bool,
     /// The operator lists, ends and settles contracts, and the clients trade them.
     pub has_contracts: bool,
+    /// An operator composes commands from what any logger tells it.
+    pub lookups: Option<Lookups>,
     /// The operator's instructions about nodes remove two loggers and return them, again and again.
     pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
@@ -278,6 +289,7 @@ impl Plan {
             has_floods: false,
             has_greedy_member: false,
             has_contracts: false,
+            lookups: None,
             removes_loggers: false,
             random: random.fork(),
             snapshot_random,

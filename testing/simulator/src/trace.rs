@@ -159,6 +159,7 @@ pub const OF_OVERLOADS: &[(&str, &str)] =
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("gateway ended at a closure", ""),
+    ("looked-up contract changed", ""),
     ("epoch begun in a closed cluster", ""),
     ("epoch begun below the floor", ""),
     ("step of the calendar", ""),

@@ -28,6 +28,7 @@ use exchange_messages::event::{
 };
 use exchange_messages::market::{BaseAsset, MarketTerms};
 use exchange_messages::operators::FirstFree;
+use exchange_messages::operators::{NamedCurrency, NamedInstrument};
 use exchange_messages::terms::{DropCopy, InstrumentTerms, MassScope, Permission, RiskLimits, Transfer};
 use exchange_messages::{
     AccountId, AttachmentKind, CommandKind, CompId, CurrencyId, ExchangeRules, InstrumentId, Money,
@@ -165,6 +166,20 @@ impl Exchange {
             }
         };
         announce_result(CommandKind::SetLead, done, context);
+    }
+
+    /// The reason to reject an operator's command that was composed for another instrument or currency of the same id.
+    pub(crate) fn misnamed_object(&self, context: &CommandContext<'_>) -> Option<RejectReason> {
+        if context.sender.gateway != wire::OPERATORS || !self.rules.checks_names_of_objects() {
+            return None;
+        }
+        if let Some(NamedInstrument { instrument, symbol }) = context.attachments.value()
+            && self.instruments.get(instrument).is_some_and(|found| { found.terms.symbol } != symbol)
+        {
+            return Some(RejectReason::UnknownInstrument);
+        }
+        let NamedCurrency { currency, code } = context.attachments.value()?;
+        (self.ledger.accounts.currency(currency)?.code != code).then_some(RejectReason::UnknownCurrency)
     }
 
     pub(crate) fn define_currency(&mut self, command: &DefineCurrency, context: &mut CommandContext<'_>) {

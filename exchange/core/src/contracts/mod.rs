@@ -12,6 +12,7 @@ use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::SLICE_TIMEOUT;
+use exchange_messages::ExchangeRules;
 use exchange_messages::command::{EndContract, ListContract};
 use exchange_messages::contracts::{Contract, ContractState};
 use exchange_messages::event::{CancelReason, ContractChanged, InstrumentDefined, RejectReason};
@@ -98,6 +99,9 @@ impl Exchange {
         let state = ContractState::Trading;
         let contract = Contract { cap: command.cap, expiry: command.expiry, final_price: Price(0), state };
         self.ledger.accounts.list_contract(id, contract, description);
+        if self.rules.reports_name_contracts() {
+            self.sessions.notations.insert(id, (&terms).into());
+        }
         let mut attached = AttachmentBuffer::default();
         self.instruments.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
         self.describe_contract(id, &mut attached);
@@ -105,6 +109,16 @@ impl Exchange {
         context.events.attach(attached.get());
         self.change_contract(id, contract, command.act, context);
         Ok(())
+    }
+
+    /// Derives what the reports about each contract carry, after a change of the rules or from a snapshot.
+    pub(crate) fn derive_notations(&mut self) {
+        let named = self
+            .instruments
+            .iter()
+            .map(|found| &found.terms)
+            .filter(|terms| self.rules.reports_name_contracts() && { terms.instrument }.is_contract());
+        self.sessions.notations = named.map(|terms| (terms.instrument, terms.into())).collect();
     }
 
     /// Adds what the definition of a contract carries. Does nothing for other instruments.
@@ -192,6 +206,7 @@ impl Exchange {
             let removed = Contract { state: ContractState::Removed, ..contract };
             self.change_contract(id, removed, own_action("end of the day"), context);
             self.instruments.remove_contract(id, context.timestamp);
+            self.sessions.notations.remove(&id);
         }
         self.ledger.remove_contracts(&settled.iter().map(|(id, _)| *id).collect::<Vec<_>>());
     }

@@ -5,7 +5,7 @@ use exchange_messages::command::MassStatusRequest;
 use exchange_messages::contracts::{ContractHolding, ContractState};
 use exchange_messages::event::{MassStatusRejected, RejectReason};
 use exchange_messages::holdings::{CashHolding, FirstHolding, MAX_HOLDINGS, NextHolding, ShareHolding};
-use exchange_messages::{AccountId, AttachmentKind, InstrumentId, Money, Qty};
+use exchange_messages::{AccountId, AttachmentKind, ExchangeRules, InstrumentId, Money, Qty};
 use wire::AttachmentBuffer;
 use zerocopy::IntoBytes;
 
@@ -29,7 +29,11 @@ impl Exchange {
             None => RejectReason::UnknownAccount,
             Some(owner) if owner != self.sessions.participant(session) => RejectReason::AccountNotPermitted,
             Some(_) => {
-                self.attach_holdings(account, first as usize, &mut attached);
+                if instrument == InstrumentId::ALL && self.rules.pages_positions_by_contract() {
+                    self.attach_positions(account, InstrumentId(first), &mut attached);
+                } else {
+                    self.attach_holdings(account, first as usize, &mut attached);
+                }
                 RejectReason::UnknownOrder
             }
         };
@@ -50,6 +54,22 @@ impl Exchange {
         })
     }
 
+    fn share_holding(&self, account: AccountId, instrument: InstrumentId) -> Option<ShareHolding> {
+        let held = self.ledger.accounts.holding(self.ledger.accounts.find_holding(account, instrument)?);
+        let (position, open_buys, open_sells) = (held.position, held.open_buys, held.open_sells);
+        let holding = ShareHolding { instrument, position, open_buys, open_sells };
+        ((position, open_buys, open_sells) != (0, Qty(0), Qty(0))).then_some(holding)
+    }
+
+    /// Attaches one page of the account's positions in contracts, from the contract `first` on.
+    fn attach_positions(&self, account: AccountId, first: InstrumentId, to: &mut AttachmentBuffer) {
+        let contracts = self.instruments.numbers().filter(|id| id.is_contract() && *id >= first);
+        let mut positions = contracts.filter_map(|id| self.contract_holding(account, id));
+        let page: Vec<_> = positions.by_ref().take(MAX_HOLDINGS_WITH_CONTRACTS).collect();
+        to.add_bytes(AttachmentKind::ContractHoldings, page.as_bytes());
+        to.add(&NextHolding(positions.next().map_or(0, |next| next.instrument.0)));
+    }
+
     /// Attaches one page of the account's holdings, starting at index `first`. Balances come before
     /// positions, and all-zero entries are omitted.
     fn attach_holdings(&self, account: AccountId, first: usize, to: &mut AttachmentBuffer) {
@@ -58,16 +78,8 @@ impl Exchange {
             let (available, withheld) = (cash.available, cash.withheld);
             ([available, withheld] != [Money(0); 2]).then_some(CashHolding { currency, available, withheld })
         });
-        let shares = self.instruments.numbers().filter_map(|instrument| {
-            let held = self.ledger.accounts.holding(self.ledger.accounts.find_holding(account, instrument)?);
-            let (position, open_buys, open_sells) = (held.position, held.open_buys, held.open_sells);
-            ((position, open_buys, open_sells) != (0, Qty(0), Qty(0))).then_some(ShareHolding {
-                instrument,
-                position,
-                open_buys,
-                open_sells,
-            })
-        });
+        let shares =
+            self.instruments.numbers().filter_map(|instrument| self.share_holding(account, instrument));
         let (cash, shares): (Vec<_>, Vec<_>) = (cash.collect(), shares.collect());
         let has_contracts = shares.last().is_some_and(|last| last.instrument.is_contract());
         let end = first + if has_contracts { MAX_HOLDINGS_WITH_CONTRACTS } else { MAX_HOLDINGS };

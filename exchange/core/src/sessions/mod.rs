@@ -18,11 +18,13 @@ use crate::sessions::keys::Keys;
 use crate::sink;
 use app::EventSink;
 use collections::Registry;
+use exchange_messages::InstrumentId;
 use exchange_messages::attachment::ConfirmedReport;
 use exchange_messages::batch::Step;
 use exchange_messages::command::{
     MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark,
 };
+use exchange_messages::contracts::ContractNotation;
 use exchange_messages::customers::SessionLogin;
 use exchange_messages::event::{MoneyTransferred, PositionSettled, RejectReason, SessionNumbers};
 use exchange_messages::{AccountId, CompId, EventKind, ExchangeEvent, ExchangeRules, ParticipantId};
@@ -181,6 +183,8 @@ pub(crate) struct Sessions {
     pub(crate) keys: Keys,
     /// The logon settings of sessions that operators created at runtime.
     pub(crate) logins: BTreeMap<SessionId, SessionLogin>,
+    /// What each contract's reports carry. It is derived from the instruments, and empty before rules version 11.
+    pub(crate) notations: BTreeMap<InstrumentId, ContractNotation>,
     /// `(owner, agent)` while executing a request that the session `agent` sent on behalf of `owner`.
     acting: Option<(SessionId, SessionId)>,
 }
@@ -195,6 +199,7 @@ impl Sessions {
             copies: DropCopies::new(),
             keys: Keys::default(),
             logins: BTreeMap::new(),
+            notations: BTreeMap::new(),
             acting: None,
         }
     }
@@ -525,7 +530,20 @@ impl Sessions {
             sink::mark_last_for(events, agent);
         }
         events.attach(attached);
+        if !self.notations.is_empty() {
+            self.attach_notation(events);
+        }
         self.copy_last(events, session);
+    }
+
+    /// Adds the notation to the last event, if that is a report about a contract.
+    #[inline(never)]
+    fn attach_notation(&self, events: &mut EventSink) {
+        let contract =
+            |last| Event::read_verified(events.bytes(last)).ok()?.stored().ok()?.reported_contract();
+        if let Some(notation) = events.last().and_then(contract).and_then(|id| self.notations.get(&id)) {
+            events.add_to_last(notation);
+        }
     }
 
     /// Emits a `PositionSettled` event to `session`, followed by its drop copies. Copies go to the subscribers of
@@ -545,6 +563,7 @@ impl Sessions {
         });
         events.emit(session, report, body);
         events.attach(attached);
+        self.attach_notation(events);
         self.send_drop_copies(events, session, Some(&(body.account, owner)));
     }
 

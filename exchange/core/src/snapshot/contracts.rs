@@ -34,6 +34,7 @@ impl Exchange {
             self.instruments.get(instrument).ok_or(SectionError::Record { section: "contracts" })?;
             self.contract_timers.add(instrument, listed.contract);
         }
+        self.derive_notations();
         let mut slots = (1..=u16::MAX).rev();
         read_section(from, "slots of contracts", |count: u16| {
             let slot = self.instruments.contracts.slot_mut(slots.next()?);

@@ -150,6 +150,9 @@ tags! {
     TRADING_SESSION_ID = 336, "TradingSessionID";
     TRAD_SES_STATUS = 340, "TradSesStatus";
     NUMBER_OF_ORDERS = 346, "NumberOfOrders";
+    MESSAGE_ENCODING = 347, "MessageEncoding";
+    ENCODED_SECURITY_DESC_LEN = 350, "EncodedSecurityDescLen";
+    ENCODED_SECURITY_DESC = 351, "EncodedSecurityDesc";
     ENCODED_TEXT_LEN = 354, "EncodedTextLen";
     ENCODED_TEXT = 355, "EncodedText";
     QUOTE_SET_VALID_UNTIL_TIME = 367, "QuoteSetValidUntilTime";

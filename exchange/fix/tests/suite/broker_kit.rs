@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 /// The header and trailer fields in use, and whether they are required.
-const HEADER: [(u32, bool); 20] = [
+const HEADER: [(u32, bool); 21] = [
     (8, true),
     (9, true),
     (35, true),
@@ -31,6 +31,7 @@ const HEADER: [(u32, bool); 20] = [
     (143, false),
     (144, false),
     (145, false),
+    (347, false),
 ];
 const TRAILER: [(u32, bool); 3] = [(93, false), (89, false), (10, true)];
 

@@ -68,6 +68,11 @@ impl BinaryConnection {
         self.state == State::Active
     }
 
+    /// Whether the client's Logon has asked that no report counts as delivered.
+    pub(crate) fn only_looks(&self) -> bool {
+        self.last_report & Logon::ONLY_LOOKS != 0
+    }
+
     /// Why the connection is to be closed, if it is.
     pub(crate) fn closing(&self) -> Option<DisconnectReason> {
         if let State::Closing(why) = self.state { Some(why) } else { None }
@@ -161,7 +166,9 @@ impl BinaryConnection {
         }
         // The client's Logon names the last report that it received. Ignore that number if it is not below
         // this logon's own report number: it must come from a log history that has since been lost.
-        let named = u32::try_from(self.last_report).ok().map(ReportSeq).filter(|named| *named < opened);
+        let named = u32::try_from(self.last_report & !Logon::ONLY_LOOKS).ok();
+        let named = named.map(ReportSeq).filter(|named| *named < opened);
+        let delivered = if self.only_looks() { ReportSeq(opened.0.saturating_sub(1)) } else { delivered };
         let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);
         // `complete` tells the client that it has missed no report. A client that gives 0 as its last report
         // may have lost any report sent so far. For such a client, the flag is set only if nothing was ever

@@ -265,7 +265,7 @@ impl RequestReader<'_> {
         id: &Text,
     ) -> Result<Request, Invalid> {
         self.attached.add(&FirstHolding(first));
-        Ok(Request::MassStatus(MassStatusRequest {
+        Ok(Request::Holdings(MassStatusRequest {
             session: self.session,
             client_seq: CLIENT_SEQ,
             scope: MassScope::Account,

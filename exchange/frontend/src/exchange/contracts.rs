@@ -26,7 +26,7 @@ impl ListedContract {
 }
 
 /// The notation of the most recently removed contracts. A FIX client that was away when a contract was removed
-/// still has reports about it to receive, and their events carry neither the symbol nor the decimals.
+/// still has reports about it to receive, and events of rules 10 carry neither the symbol nor the decimals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RemovedContracts {
     by_id: HashMap<InstrumentId, Notation, FxBuildHasher>,

@@ -3,6 +3,7 @@
 
 use super::contracts::{ListedContract, RemovedContracts};
 use exchange_messages::auction::PriceControls;
+use exchange_messages::contracts::ContractNotation;
 use exchange_messages::contracts::ContractState;
 use exchange_messages::customers::SessionLogin;
 use exchange_messages::event::{
@@ -142,6 +143,17 @@ impl Instruments {
     #[inline]
     pub(crate) fn notation(&self, id: InstrumentId) -> Option<Notation> {
         self.get(id).map(Instrument::notation).or_else(|| self.removed.get(id))
+    }
+
+    /// The notation that an event carries for its contract.
+    #[cold]
+    pub(crate) fn attached_notation(&self, attached: ContractNotation) -> Notation {
+        let ContractNotation { symbol, currency, price_decimals: price, quantity_decimals: qty } = attached;
+        Notation {
+            symbol,
+            decimals: Decimals { price, qty },
+            currency: self.currencies.get(&currency).copied(),
+        }
     }
 
     pub(crate) fn define_currency(&mut self, defined: &CurrencyDefined) {

@@ -113,7 +113,7 @@ impl ClientSession {
         let is_accepted = match &mut self.binary.connection {
             Some(binary) => {
                 let after = binary.accept_logon(now, delivery.delivered(), opened);
-                after.map(|after| delivery.continue_after(after)).is_some()
+                after.map(|after| delivery.continue_after(after, binary.only_looks())).is_some()
             }
             None => self.fix.session.accept_logon(now).is_ok(),
         };
@@ -344,7 +344,7 @@ impl ClientSession {
     // -- delivery marks -------------------------------------------------------------------------------------
 
     pub(super) fn mark(&self) -> DeliveryMark {
-        DeliveryMark { report: self.core.delivery.delivered(), seq: self.fix.session.next_out() - 1 }
+        DeliveryMark { report: self.core.delivery.watermark(), seq: self.fix.session.next_out() - 1 }
     }
 
     /// Whether the gateway may send the client `messages` more messages that have no event in the log, such

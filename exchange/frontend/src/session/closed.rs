@@ -54,6 +54,7 @@ fn is_accepted(request: &Request, attached: Attachments<'_>) -> bool {
         | Request::MassCancel(_)
         | Request::Status(_)
         | Request::MassStatus(_)
+        | Request::Holdings(_)
         | Request::ReferenceData(_)
         | Request::Definitions(_)
         | Request::Invalid(_) => true,

@@ -223,7 +223,7 @@ impl SessionCore {
 
     /// Starts report delivery after a logon, and sets the time at which the schedule ends the session.
     pub(crate) fn begin(&mut self, now: Nanos) {
-        self.ownership.has_delivered = true;
+        self.ownership.has_delivered |= !self.delivery.is_borrowed();
         self.delivery.start();
         let Some(connection) = &mut self.connection else { return };
         connection.closes_at = match self.schedule.state(now) {

@@ -47,6 +47,8 @@ pub(crate) struct ReportDelivery {
     waiting: WaitingEvents,
     /// The last event that was reported, or that needs no report.
     delivered: ReportSeq,
+    /// While the client only looks, the value that `delivered` returns to afterwards.
+    borrowed_at: Option<ReportSeq>,
     /// Another gateway may have reported the events up to this one.
     uncertain_upto: ReportSeq,
     /// The highest report number seen for this session.
@@ -62,6 +64,7 @@ impl ReportDelivery {
             state: DeliveryState::Paused,
             waiting: WaitingEvents::default(),
             delivered: ReportSeq(0),
+            borrowed_at: None,
             uncertain_upto: ReportSeq(0),
             latest: ReportSeq(0),
             latest_cause: Seq(0),
@@ -71,6 +74,7 @@ impl ReportDelivery {
     /// Resumes delivery after a logon at this gateway. The log's `numbers` are authoritative if another
     /// gateway owned the session before. Otherwise this gateway may have delivered more than the log records.
     pub(crate) fn resume(&mut self, numbers: &SessionNumbers, had_other_gateway: bool) {
+        self.end_borrowing();
         if had_other_gateway {
             (self.delivered, self.uncertain_upto) = (numbers.told, numbers.doubtful);
         } else if numbers.numbered == 0 && { numbers.told } < { numbers.doubtful } {
@@ -81,9 +85,24 @@ impl ReportDelivery {
         }
     }
 
-    /// Resumes after `report`, the last report that a binary client says it has received.
-    pub(crate) fn continue_after(&mut self, report: ReportSeq) {
+    /// Resumes after `report`, the last report that a binary client says it has received. If it `only_looks`, what
+    /// it gets does not count once it has gone.
+    pub(crate) fn continue_after(&mut self, report: ReportSeq, only_looks: bool) {
+        self.borrowed_at = only_looks.then_some(self.watermark());
         self.delivered = report;
+    }
+
+    pub(crate) fn is_borrowed(&self) -> bool {
+        self.borrowed_at.is_some()
+    }
+
+    fn end_borrowing(&mut self) {
+        self.delivered = self.borrowed_at.take().unwrap_or(self.delivered);
+    }
+
+    /// The last event that counts as delivered to the session's own client.
+    pub(crate) fn watermark(&self) -> ReportSeq {
+        self.borrowed_at.unwrap_or(self.delivered)
     }
 
     /// Starts delivery once the client is logged on.
@@ -95,6 +114,7 @@ impl ReportDelivery {
     pub(crate) fn pause(&mut self) {
         self.state = DeliveryState::Paused;
         self.waiting.clear();
+        self.end_borrowing();
     }
 
     pub(crate) fn delivered(&self) -> ReportSeq {
@@ -121,6 +141,7 @@ impl ReportDelivery {
     pub(crate) fn note_event(&mut self, cause: Seq, report: ReportSeq) {
         if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
             self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
+            self.borrowed_at = self.borrowed_at.map(|at| at.min(ReportSeq(report.0 - 1)));
             (self.latest, self.uncertain_upto) = (report, self.uncertain_upto.min(self.delivered));
             self.waiting.clear();
             if self.state != DeliveryState::Paused {

@@ -30,6 +30,8 @@ pub(super) struct ExchangeView {
     pub(super) definitions: Definitions,
     /// Each session's CompID, for use in drop copies.
     pub(super) comp_ids: HashMap<SessionId, String, FxBuildHasher>,
+    /// The market's time zone, if it has a calendar.
+    pub(super) zone: Option<calendar::Zone>,
     /// The start of the current trading day; 0 if unknown.
     pub(super) day_began: Nanos,
     /// The engine is known to remember the ids of all requests since this time. Older ids may have been
@@ -48,7 +50,7 @@ pub(super) struct ExchangeView {
 
 impl ExchangeView {
     fn context(&self) -> ReportContext<'_> {
-        ReportContext { instruments: &self.instruments, comp_ids: &self.comp_ids }
+        ReportContext { instruments: &self.instruments, comp_ids: &self.comp_ids, zone: self.zone.as_ref() }
     }
 }
 

@@ -142,7 +142,10 @@ impl ClientSessions {
         let mut sessions = Self {
             config: SessionsConfig { clients: Vec::new(), ..config.clone() },
             commands: CommandSender::new(config.gateway, config.in_flight_limit),
-            exchange: ExchangeView::default(),
+            exchange: ExchangeView {
+                zone: config.venue.as_ref().and_then(|venue| Some(venue.calendar.as_ref()?.zone().clone())),
+                ..ExchangeView::default()
+            },
             clients: Directory::default(),
             work: WorkQueues::default(),
             logons: Logons::new(config.pending_logons),

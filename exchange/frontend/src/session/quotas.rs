@@ -116,8 +116,13 @@ impl Quotas {
                 | Request::PossResend(PossResendRequest::Cancel(_)))
                 | Err(_)
         ) || matches!(request, Ok(Request::Quote(quote)) if quote.is_cancel());
-        let is_mass_request =
-            matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_) | Request::Definitions(_)));
+        let is_mass_request = matches!(
+            request,
+            Ok(Request::MassCancel(_)
+                | Request::MassStatus(_)
+                | Request::Holdings(_)
+                | Request::Definitions(_))
+        );
         let quota = &mut self.sessions[client];
         let weight = match request {
             Ok(Request::Quote(quote)) if quote.entries > 0 => quote.entries,

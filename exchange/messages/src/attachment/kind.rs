@@ -217,6 +217,12 @@ pub enum AttachmentKind {
     Unchanged = 0xD2,
     /// [`StopReached`](crate::attachment::StopReached).
     StopReached = 0xD3,
+    /// [`NamedInstrument`](crate::operators::NamedInstrument).
+    NamedInstrument = 0xD4,
+    /// [`NamedCurrency`](crate::operators::NamedCurrency).
+    NamedCurrency = 0xD5,
+    /// [`ContractNotation`](crate::contracts::ContractNotation).
+    ContractNotation = 0xD6,
 }
 
 impl From<AttachmentKind> for u8 {

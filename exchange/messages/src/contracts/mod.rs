@@ -10,10 +10,10 @@ mod listing;
 pub use listing::{ListingError, MAX_DESCRIPTION_LEN, SYMBOL_RESERVED_FOR, description};
 
 use crate::attachment::{AttachmentKind, attachments};
-use crate::event::RejectReason;
+use crate::event::{EventData, RejectReason};
 use crate::market::{Fees, WHOLE_VALUE};
-use crate::terms::{Bands, Side};
-use crate::{InstrumentId, Money, Price, Qty};
+use crate::terms::{Bands, InstrumentTerms, Side};
+use crate::{CurrencyId, InstrumentId, Money, Price, Qty, Symbol};
 use wire::Nanos;
 use wire::attachment::{Attachment, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
@@ -39,6 +39,57 @@ impl InstrumentId {
     #[must_use]
     pub const fn slot(self) -> u16 {
         self.0 as u16
+    }
+}
+
+/// What a report needs to name its contract and to write its figures. Since rules version 11, every event with a
+/// [`reported_contract`](EventData::reported_contract) has it, since the report may be read after the contract's removal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct ContractNotation {
+    /// The contract's symbol.
+    pub symbol: Symbol,
+    /// The currency in which it is paid.
+    pub currency: CurrencyId,
+    /// The decimals of its prices.
+    pub price_decimals: u8,
+    /// The decimals of its quantities.
+    pub quantity_decimals: u8,
+}
+
+impl Attachment for ContractNotation {
+    const KIND: u8 = AttachmentKind::ContractNotation as u8;
+}
+
+impl From<&InstrumentTerms> for ContractNotation {
+    fn from(terms: &InstrumentTerms) -> Self {
+        let InstrumentTerms { symbol, currency, price_decimals, .. } = *terms;
+        Self { symbol, currency, price_decimals, quantity_decimals: terms.quantity_decimals() }
+    }
+}
+
+impl EventData<'_> {
+    /// The contract whose prices and quantities this event reports to a client, if any.
+    #[inline]
+    #[must_use]
+    pub fn reported_contract(&self) -> Option<InstrumentId> {
+        let instrument = match self {
+            Self::Accepted(body) => body.order.terms.instrument,
+            Self::Filled(body) => body.order.terms.instrument,
+            Self::Cancelled(body) => body.order.terms.instrument,
+            Self::Replaced(body) => body.order.terms.instrument,
+            Self::Triggered(body) => body.order.terms.instrument,
+            Self::Restated(body) => body.order.terms.instrument,
+            Self::StatusReported(body) => body.order.terms.instrument,
+            Self::MassStatusReported(body) => body.order.terms.instrument,
+            Self::DoneReported(body) => body.instrument,
+            Self::PositionSettled(body) => body.instrument,
+            Self::Rejected(body) if body.reason != RejectReason::UnknownInstrument => {
+                body.order.terms.instrument
+            }
+            _ => return None,
+        };
+        instrument.is_contract().then_some(instrument)
     }
 }
 

@@ -5,12 +5,15 @@ use exchange_messages::command::{
     CreateCustomer, OpenAccountFor, SetCustomerLimits, SetCustomerTerms, SetFeeTier, SetMarket, SetSession,
     VoidHold,
 };
+use exchange_messages::contracts::ContractNotation;
 use exchange_messages::customers::SessionLogin;
 use exchange_messages::keys::TokenHash;
 use exchange_messages::market::{
     Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, PriceGrid, TickBand,
 };
-use exchange_messages::operators::{AllKeys, Balance, Debt, FirstFree, KeepHalts, Unchanged, UnlessDebt};
+use exchange_messages::operators::{
+    AllKeys, Balance, Debt, FirstFree, KeepHalts, NamedCurrency, NamedInstrument, Unchanged, UnlessDebt,
+};
 use exchange_messages::{AttachmentKind, Command, CurrencyId};
 use std::fmt;
 use wire::Attachments;
@@ -123,6 +126,15 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     attached.value().map_or(Ok(()), |KeepHalts(_)| f.write_str("; halts are kept"))?;
     attached.value().map_or(Ok(()), |AllKeys(_)| f.write_str("; with all keys of its participant"))?;
     attached.value().map_or(Ok(()), |Unchanged(bits)| write!(f, "; unchanged {bits:#x}"))?;
+    if let Some(NamedInstrument { instrument, symbol }) = attached.value() {
+        write!(f, "; instrument {instrument} is {symbol}")?;
+    }
+    if let Some(NamedCurrency { currency, code }) = attached.value() {
+        write!(f, "; currency {currency} is {code}")?;
+    }
+    if let Some(ContractNotation { symbol, .. }) = attached.value() {
+        write!(f, "; contract {symbol}")?;
+    }
     for &Debt { of: Balance { account, currency, instrument }, amount } in Debt::all_of(attached) {
         match currency {
             CurrencyId(0) => write!(f, "; account {account} owes {amount} of instrument {instrument}")?,

@@ -103,6 +103,8 @@ impl SessionArgs {
         // Disable cancel on disconnect, so that orders stay in the book after this command exits.
         (config.timeout, config.cancel_on_disconnect) =
             (Duration::from_secs(self.patience), Some((CancelWhen::Never, 0)));
+        // The session's own client must still get the reports that it has missed.
+        config.only_looks = true;
         let (id, gateways) = (self.id.clone().unwrap_or_else(new_id), self.gateways()?);
         // Suppress the client's log lines about each logon. The returned error tells the user all that
         // matters.

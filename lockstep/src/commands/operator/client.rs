@@ -95,14 +95,6 @@ impl ExchangeClient for InstructionClient {
             }
         }
         describe::result(&executed.frame, &executed.events, self.configuration(), out)?;
-        // Commands look up contracts and current terms in a logger's synced events. Wait for the sync, or the next
-        // command of a script would see the state from before this one.
-        let kind = Frame::read(&executed.frame)?.header().kind;
-        let has_terms =
-            [CommandKind::SetMarket, CommandKind::SetLead, CommandKind::SetLimits].map(|it| it as u8);
-        if is_about_contract(kind) || has_terms.contains(&kind) {
-            self.wait_until_synced(&executed)?;
-        }
         if let OperatorRequest::Command(command) = signed.instruction()?.request {
             self.wait_until_open(&command, out)?;
         }
@@ -132,7 +124,7 @@ pub(super) fn with_operator(command: AdminCommand, identity: &Identity) -> anyho
 pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     args.run(exchange_config::DIALECT, describe_proposal, |client, order, signed| {
         let mut out = launcher::stdout();
-        if is_about_contract(order.kind) {
+        if is_about_contract(order.kind) || describe::misnamed(order, client.configuration()).is_some() {
             client.add_listed();
         }
         checks::check(std::slice::from_ref(order), client, &mut out)?;
@@ -145,13 +137,16 @@ fn is_about_contract(kind: u8) -> bool {
     [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&kind)
 }
 
-/// Describes a command to the operator who is to approve it. A contract's symbol and question come from the log, so that
+/// Describes a command to the operator who is to approve it. Symbols and a contract's question come from the log, so that
 /// the approver need not take the proposer's word for them.
 fn describe_proposal(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
-    if !is_about_contract(order.kind) {
+    if !is_about_contract(order.kind) && describe::misnamed(order, configuration).is_none() {
         return describe::command(order, configuration);
     }
     let mut configuration = configuration.clone();
     let explanation = Listed::add_to(&mut configuration)?.explain(&order.command()?);
+    if let Some(change) = describe::misnamed(order, &configuration) {
+        anyhow::bail!("{change}, so this cannot be approved: ask for the command again");
+    }
     Ok(explanation.replace('\n', "\n  ") + &describe::command(order, &configuration)?)
 }

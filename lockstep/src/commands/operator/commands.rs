@@ -14,11 +14,13 @@ use crate::commands::configuration::definitions;
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
-use exchange_config::{ExchangeConfiguration as _, FoundingCommand, PriceProtection};
+use exchange_config::{DropCopyEntry, ExchangeConfiguration as _, FoundingCommand, PriceProtection};
 use exchange_control::commands;
 use exchange_messages::auction::PriceControls;
-use exchange_messages::command::{CancelFor, EndDay, ResetSession, SetBands, SetLead};
-use exchange_messages::terms::{InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification};
+use exchange_messages::command::{CancelFor, EndDay, ResetSession, SetBands, SetDropCopy, SetLead};
+use exchange_messages::terms::{
+    DropCopy, InstrumentTerms, MassScope, Phase, Trading, Transfer, Verification,
+};
 use exchange_messages::{ClOrdId, InstrumentId, ParticipantId, TradeId};
 use node::Configuration;
 use std::io::Write;
@@ -195,11 +197,11 @@ impl<T: clap::Args> WithIdentity<T> {
                 Err(error)
             }
         })?;
+        let mut out = launcher::stdout();
+        let commands = parts::prepare(commands, &client, &mut out)?;
         if commands.is_empty() {
             return Ok(());
         }
-        let mut out = launcher::stdout();
-        let commands = parts::prepare(commands, &client, &mut out)?;
         for order in &commands {
             writeln!(out, "{}", describe::command(order, client.configuration())?)?;
         }
@@ -207,6 +209,7 @@ impl<T: clap::Args> WithIdentity<T> {
         identity.confirm("Send this?")?;
         let mut requests = Vec::new();
         for order in commands {
+            let order = describe::with_names(order, client.configuration());
             requests.push(OperatorRequest::Command(super::client::with_operator(order, identity)?));
         }
         let signed = identity.sign_parts(&mut client.monitor, requests)?;
@@ -558,7 +561,8 @@ pub(crate) struct DefineArgs {
     /// An account, by its number, with its limits and permissions. Its initial balances need a `deposit`.
     #[arg(long)]
     account: Option<u32>,
-    /// A session, by its CompID, with its owner and its drop copies. Gateways accept it after a restart.
+    /// A session, by its CompID, with its owner and its drop copies, of which those end that the file no longer has.
+    /// Gateways accept a new session after a restart.
     #[arg(long, value_name = "COMPID")]
     session: Option<String>,
     /// A currency, by its code.
@@ -597,7 +601,25 @@ impl ToCommands for DefineArgs {
             FoundingCommand::DropCopy(body) => session == Some(Some(body.session)),
             FoundingCommand::Money(_) | FoundingCommand::Shares(_) => false,
         };
-        configured_commands(configuration, act, wanted)
+        let mut commands = configured_commands(configuration, act, wanted)?;
+        if let Some(entry) =
+            configuration.venue().sessions.iter().find(|entry| Some(Some(entry.id)) == session)
+        {
+            let (log, _) = definitions(configuration)?;
+            let removed = log.copies_to(entry.id).filter(|source| !entry.copies.contains(source));
+            commands.extend(removed.map(|DropCopyEntry { scope, subject }| {
+                let copies = DropCopy::Ended;
+                AdminCommand::of(&SetDropCopy {
+                    session: entry.id,
+                    scope,
+                    copies,
+                    reserved: [0; 2],
+                    subject,
+                    act,
+                })
+            }));
+        }
+        Ok(commands)
     }
 }
 

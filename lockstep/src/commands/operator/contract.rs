@@ -88,7 +88,11 @@ impl ListArgs {
         client: &mut InstructionClient,
         identity: &Identity,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        Listed::add_to(&mut client.monitor.configuration)?;
+        // Reading the log is slow, and the engine itself rejects a symbol that is in use.
+        let currencies = &client.configuration().venue().currencies;
+        if currencies.iter().all(|entry| entry.code.to_string() != self.currency) {
+            Listed::add_to(&mut client.monitor.configuration)?;
+        }
         let (configuration, symbol) = (client.configuration(), self.symbol);
         ensure!(
             !configuration
@@ -217,7 +221,9 @@ pub(super) fn rejection(command: &Command<'_>, reason: RejectReason) -> Option<&
         (List(_), RejectReason::BookFull) => {
             "there is no capacity for another instrument: see `lockstep limits`. Settled contracts free theirs when the day ends"
         }
-        (End(_) | Settle(_), RejectReason::UnknownInstrument) => "the contract was settled on an earlier day",
+        (End(_) | Settle(_), RejectReason::UnknownInstrument) => {
+            "the contract was settled on an earlier day, or lost with a history that was given up"
+        }
         (End(_), RejectReason::TooLate) => "the contract has ended, and cannot trade again",
         (Settle(_), RejectReason::MarketNotClosed) => {
             "the contract still trades: wait for its expiry, or run `lockstep contract end` first"

@@ -4,7 +4,7 @@
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
-use exchange_control::actions::{Names, describe_command, describe_debts, describe_event};
+use exchange_control::actions::{self, Names, describe_command, describe_debts, describe_event};
 use exchange_messages::batch::{MovementId, NamedAccount};
 use exchange_messages::event::RejectReason;
 use exchange_messages::market::HouseFees;
@@ -54,6 +54,16 @@ impl Names for Configured<'_> {
     fn traded_instrument(&self, _: TradeId) -> Option<InstrumentId> {
         None
     }
+}
+
+/// Attaches the names under which `configuration` has the command's instrument and currency.
+pub(super) fn with_names(order: AdminCommand, configuration: &Configuration) -> AdminCommand {
+    actions::with_names(order, &Configured(configuration))
+}
+
+/// Says which object of the command `configuration` lacks or has under another name, if there is one.
+pub(super) fn misnamed(order: &AdminCommand, configuration: &Configuration) -> Option<String> {
+    actions::misnamed_object(order, &Configured(configuration))
 }
 
 /// An amount such as "12.50 USD".

@@ -122,11 +122,11 @@ pub(super) fn hot_engine<'a>(
     board: &'a StatusBoard,
     configuration: &Configuration,
 ) -> Option<&'a Supplement> {
-    let hot = configuration.nodes_of(Role::Engine).find(|node| {
-        let status = board.status(node.id);
-        status.is_some_and(|status| matches!(status.detail, Detail::Engine { mode: EngineMode::Hot, .. }))
-    })?;
-    board.supplement(hot.id).filter(|found| !found.limits.is_empty())
+    let statuses = configuration.nodes_of(Role::Engine).filter_map(|node| board.status(node.id));
+    // An engine on a host that is cut off still calls itself hot.
+    let hot = statuses.filter(|status| matches!(status.detail, Detail::Engine { mode: EngineMode::Hot, .. }));
+    let hot = hot.max_by_key(|status| status.epoch)?;
+    board.supplement(hot.node).filter(|found| !found.limits.is_empty())
 }
 
 fn table(usage: &[LimitUsage]) -> String {

@@ -31,7 +31,7 @@ pub(super) struct Listed {
 impl Listed {
     /// Reads the definitions from a logger, and adds the currencies, instruments and contracts that `configuration` lacks.
     pub(super) fn add_to(configuration: &mut Configuration) -> anyhow::Result<Self> {
-        let (listed, _) = crate::commands::configuration::read_log(configuration, Self::apply)?;
+        let (listed, _) = follower::read_definitions(&configuration.loggers(), Self::apply)?;
         configuration.venue_mut().add_listed(&listed.definitions);
         // Symbols are looked up from the front, so an instrument that has taken a removed contract's symbol wins.
         configuration

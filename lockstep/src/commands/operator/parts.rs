@@ -6,7 +6,7 @@ use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_messages::Command;
-use exchange_messages::terms::Permission;
+use exchange_messages::terms::{DropCopy, Permission};
 use exchange_schema::ExchangeAdminCommand;
 use std::io::Write;
 
@@ -15,6 +15,7 @@ use std::io::Write;
 fn rank(command: &Command<'_>) -> u8 {
     match command {
         Command::SetPermission(body) if body.permission != Permission::Trade => 1,
+        Command::SetDropCopy(body) if body.copies == DropCopy::Ended => 1,
         Command::SetVerification(_) => 1,
         Command::SetLimits(_) => 2,
         Command::SetPermission(_) | Command::SetDropCopy(_) => 3,
@@ -30,7 +31,8 @@ pub(super) fn prepare(
     out: &mut impl Write,
 ) -> anyhow::Result<Vec<AdminCommand>> {
     let is_ranked = |part: &AdminCommand| matches!(part.command(), Ok(command) if rank(&command) > 0);
-    if parts.len() < 2 || !parts.iter().any(is_ranked) {
+    let is_drop_copy = |part: &AdminCommand| matches!(part.command(), Ok(Command::SetDropCopy(_)));
+    if !(parts.len() > 1 && parts.iter().any(is_ranked) || parts.iter().any(is_drop_copy)) {
         return Ok(parts);
     }
     let configuration = client.configuration();

@@ -5,7 +5,7 @@ use crate::itch::{CrossTrade, Head, TradingAction};
 use crate::listing::Listing;
 use exchange_messages::contracts::ContractState;
 use exchange_messages::event::ContractChanged;
-use exchange_messages::{InstrumentId, Price};
+use exchange_messages::{ExchangeRules, InstrumentId, Price};
 use orders::Instrument;
 
 /// The reason in the Trading Action of a contract whose final price is known.
@@ -14,9 +14,14 @@ const SETTLED: [u8; 4] = *b"SETL";
 const REMOVED: [u8; 4] = *b"RMVD";
 
 impl Feed {
-    /// Chooses the locate code of a new instrument: a contract's slot, or else the next one in the order of definition.
-    /// Slots are taken from the top, so the two ranges meet only when codes run out. The highest free code is used then.
+    /// Chooses the locate code of a new instrument: the lowest free one, since consumers use it as an array index.
+    ///
+    /// Before rules 11, it is a contract's slot, or else the next one in the order of definition. Slots are taken from the
+    /// top, so the two ranges meet only when codes run out. The highest free code is used then.
     pub(super) fn next_locate(&mut self, id: InstrumentId) -> usize {
+        if self.books().rules().has_low_locate_codes() {
+            return (1..=u16::MAX).find(|code| !self.locates.contains(code)).map_or(usize::MAX, usize::from);
+        }
         let preferred = if id.is_contract() {
             id.slot().into()
         } else {

@@ -44,13 +44,11 @@ impl SessionSender {
     /// the FIX thread. The publisher has resumed from a checkpoint at that event, and checkpoints do not
     /// store sessions. Blocks until a logger supplies them or the process shuts down.
     pub(crate) fn send_earlier(&self, loggers: &[Peer], checkpoint: Outbound, shutdown: &Shutdown) {
-        let usable = std::iter::repeat_with(|| ::archive::without_outdated(loggers));
-        for logger in usable.take_while(|_| !shutdown.requested()).flatten() {
-            let mut found = BTreeMap::new();
-            let read = follower::read_definitions(logger, &mut |data, _| {
+        while !shutdown.requested() {
+            let read = follower::read_definitions(loggers, |found: &mut BTreeMap<_, _>, data, _| {
                 found.extend(login_in(data).map(|(comp_id, login)| (comp_id.to_string(), login)));
             });
-            if read.is_ok_and(|last| last >= checkpoint) {
+            if let Some((found, _)) = read.ok().filter(|(_, last)| *last >= checkpoint) {
                 for (comp_id, login) in found {
                     let _ = self.0.send(CreatedSession { comp_id, login, is_earlier: true });
                 }

@@ -120,13 +120,13 @@ impl Market {
 }
 
 #[test]
-fn itch_has_a_contract_under_its_slot_until_it_is_removed_and_the_state_does_not_grow() {
+fn itch_has_a_contract_under_the_lowest_free_code_until_it_is_removed_and_the_state_does_not_grow() {
     let (mut market, mut state_lens) = (Market::new(), Vec::new());
     for nth in 0..20 {
         let symbol = format!("RAIN{nth}");
         let contract = market.list(&symbol);
-        let locate = contract.slot();
-        assert_eq!((locate, &market.itch.symbols[&locate]), (u16::MAX, &symbol));
+        let locate = 1;
+        assert_eq!(market.itch.symbols[&locate], symbol);
         market.trade(contract);
         assert_eq!(market.itch.queue(locate, true)[0].shares, 6);
         market.settle(contract, nth);

@@ -14,7 +14,9 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cluster::instruction::MAX_VALIDITY;
 use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, SignedInstruction, control};
-use exchange_control::actions::{describe_command, describe_debts, describe_event};
+use exchange_control::actions::{
+    describe_command, describe_debts, describe_event, misnamed_object, with_names,
+};
 use exchange_messages::batch::MovementId;
 use exchange_messages::event::RejectReason;
 use exchange_messages::{EventData, ExchangeEvent};
@@ -158,7 +160,7 @@ impl Admin {
                 format!("this needs rules {needed}: upgrade all nodes, then run `lockstep rules {needed}`");
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
         }
-        let id = rand::random();
+        let (id, command) = (rand::random(), with_names(command, &*self.app.state()));
         let request = OperatorRequest::Command(
             command.with_value(&exchange_schema::ExchangeSchema, &Receipt { id, act: attribution }),
         );
@@ -242,6 +244,9 @@ impl Admin {
         let Ok(command) = order.command() else {
             return "a command that this release does not know".to_owned();
         };
+        if let Some(change) = misnamed_object(order, &*self.app.state()) {
+            return format!("a command that the exchange will reject, since {change}");
+        }
         let attached = order.attachments();
         describe_command(&command, attached, &*self.app.state())
             .unwrap_or_else(|| exchange_schema::format_command(&command))

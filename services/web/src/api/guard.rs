@@ -192,7 +192,7 @@ fn add_cors_headers(headers: &mut HeaderMap, origin: HeaderValue) {
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, idempotency-key, first-attempt-day, lockstep-bookmark, traceparent, x-request-id",
+            "authorization, content-type, idempotency-key, first-attempt-day, lockstep-bookmark, traceparent, tracestate, x-request-id",
         ),
         (
             header::ACCESS_CONTROL_EXPOSE_HEADERS,

@@ -62,6 +62,9 @@ impl Workload for Clients {
         if simulation.plan.has_contracts {
             simulation.operate_contracts();
         }
+        if simulation.plan.lookups.is_some() {
+            crate::lookups::operate(simulation);
+        }
     }
 
     /// Executes a frame. A command that makes engines panic is left out, as it is once the operator has
@@ -118,6 +121,7 @@ impl Workload for Clients {
             }
             _ => {}
         }
+        record.symbols.handle_event(event)?;
         record.handle_event(event)
     }
 

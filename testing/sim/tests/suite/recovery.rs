@@ -1,7 +1,7 @@
 //! An operator's recovery, after which the abandoned host returns.
 
 use sim::{plans, run_plan};
-use simulator::plan::Plan;
+use simulator::plan::{Lookups, Plan};
 use simulator::trace::OF_RECOVERIES;
 use std::collections::BTreeSet;
 
@@ -44,4 +44,19 @@ fn an_accepted_loss_keeps_the_cluster_closed_through_failovers_until_the_operato
         failovers += count("epoch begun in a closed cluster");
     }
     assert!(opened > 0 && failovers > 0, "opened {opened} times, after {failovers} failovers");
+}
+
+#[test]
+fn a_command_that_was_composed_from_any_logger_acts_only_on_the_object_that_it_names() {
+    let misses = |seed| {
+        let violation = run_plan(plans::with_lookups(seed, Lookups::ById), false).violation;
+        violation.is_some_and(|violation| violation.check == "named object")
+    };
+    let seeds: Vec<_> = (0..60).filter(|seed| misses(*seed)).take(3).collect();
+    assert_eq!(seeds.len(), 3, "commands without names must hit other objects");
+    for seed in seeds {
+        let outcome = run_plan(plans::with_lookups(seed, Lookups::Named), false);
+        assert_eq!(outcome.violation, None, "seed {seed}");
+        assert!(outcome.counts.contains_key("looked-up contract changed"), "seed {seed}");
+    }
 }

@@ -343,6 +343,7 @@ impl Model {
         match command {
             _ if is_answered => {}
             _ if self.is_withdrawn() => self.refuse(command.kind() as u8, RejectReason::TooLate),
+            _ if let Some(reason) = self.misnamed_object() => self.refuse(command.kind() as u8, reason),
             _ if is_since_rules_6 => self.execute_since_rules_6(command),
             _ => self.execute(&command, frame.extension()),
         }

@@ -4,6 +4,7 @@ use super::Model;
 use super::trading::Trade;
 use exchange_messages::customers::CustomerTerms;
 use exchange_messages::event::{LimitRaised, RejectReason};
+use exchange_messages::operators::{NamedCurrency, NamedInstrument};
 use exchange_messages::terms::{Checks, EngineLimit, RiskLimits, SelfTrade};
 use exchange_messages::{AccountId, AccountName, Command, CurrencyId, InstrumentId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +41,20 @@ impl Model {
         let Some(Approval { id, .. }) = self.attached.get().value().filter(|_| counts) else { return false };
         self.rules_7.proposals.retain(|other, (.., is_withdrawn)| *other != id || *is_withdrawn);
         self.rules_7.proposals.contains_key(&id)
+    }
+
+    pub(super) fn misnamed_object(&self) -> Option<RejectReason> {
+        let attached = (self.rules >= 11 && self.sender.0 == wire::OPERATORS).then(|| self.attached.get())?;
+        let has_other_symbol = |NamedInstrument { instrument, symbol }| {
+            self.instruments.iter().any(|(id, found)| *id == instrument.0 && { found.terms.symbol } != symbol)
+        };
+        let has_other_code = |NamedCurrency { currency, code }| {
+            self.currencies.iter().any(|(id, (_, found))| *id == currency.0 && *found != code)
+        };
+        if attached.value().is_some_and(has_other_symbol) {
+            return Some(RejectReason::UnknownInstrument);
+        }
+        attached.value().is_some_and(has_other_code).then_some(RejectReason::UnknownCurrency)
     }
 
     pub(super) fn execute_rules_7(&mut self, command: Command<'_>) -> Result<(), RejectReason> {

@@ -4,12 +4,14 @@ use super::generator::act;
 use super::markets::{with_fees, with_ticks};
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
+use exchange_messages::ExchangeRules as _;
 use exchange_messages::attachment::KeepPhases;
 use exchange_messages::command::{
     EndContract, EndDay, ListContract, NewOrder, NextSlice, SetPhase, SettleContract,
 };
 use exchange_messages::contracts::{Contract, ContractState, ReduceOnly};
 use exchange_messages::market::MinimumValue;
+use exchange_messages::operators::{NamedCurrency, NamedInstrument};
 use exchange_messages::terms::{OrderType, Phase, Side, Terms, TimeInForce};
 use exchange_messages::{AttachmentKind, CurrencyId, InstrumentId, Money, Price, Qty, Symbol};
 use wire::{Nanos, Seq};
@@ -151,11 +153,15 @@ impl Generator {
                     (3, self.now + 300),
                     (1, u64::MAX),
                 ]);
-                OwnedCommand::extra(&EndContract {
-                    instrument: self.any_instrument(d),
-                    at: Nanos(at),
-                    act: act(),
-                })
+                let instrument = self.any_instrument(d);
+                let command = OwnedCommand::extra(&EndContract { instrument, at: Nanos(at), act: act() });
+                let symbol = model.instrument(instrument).map(|(terms, ..)| terms.symbol);
+                match if self.latest.checks_names_of_objects() { d.below(6) } else { 0 } {
+                    1 => command.with(&NamedInstrument { instrument, symbol: symbol.unwrap_or_default() }),
+                    2 => command.with(&NamedInstrument { instrument, symbol: any_symbol(d) }),
+                    3 => command.with(&NamedCurrency { currency: CurrencyId(1), code: Default::default() }),
+                    _ => command,
+                }
             }
             3 => {
                 let all: Vec<_> = model.contracts().collect();

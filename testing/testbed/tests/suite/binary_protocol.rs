@@ -1,6 +1,7 @@
 //! The clients of the binary protocol that Lockstep has itself: `lockstep order`, `lockstep transfer`, and web nodes.
 
 use crate::passwords::credential;
+use crate::support::client::{Client, value};
 use crate::support::wallet::{self, TREASURY};
 use crate::support::{Cluster, binaries};
 use crate::tls::Authority;
@@ -60,6 +61,27 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     assert_eq!([&listed["id"], &listed["open"]], ["first", "6"]);
     assert_has(&run(cluster, "order cancel first --session CLIENT1").unwrap(), "status=cancelled");
     assert_eq!(run(cluster, "order list --session CLIENT1").unwrap(), "");
+    running.stop();
+}
+
+#[test]
+fn a_look_at_a_sessions_orders_leaves_its_missed_fills_for_its_own_client() {
+    let running = Cluster::start(&LocalPlan { gateways: 2, sessions: 2, ..LocalPlan::default() });
+    let (cluster, gateways) = (&running.cluster, running.fix_addresses());
+    // The console uses the first gateway, so the client returns once to that and once to the other.
+    for (nth, gateway) in gateways.into_iter().enumerate() {
+        let (mut client, name) = (Client::log_on_when_ready(gateway), format!("resting-{nth}-"));
+        client.order_until(&name, |report| value(report, 150) == "0");
+        client.send("5", "");
+        client.wait_for("|35=5|");
+        drop(client);
+        assert_has(&run(cluster, "order sell AMZN 10 100 --session CLIENT2").unwrap(), "status=filled");
+        assert_eq!(run(cluster, "order list --session CLIENT1").unwrap(), "");
+        let mut client = Client::log_on_when_ready(gateway);
+        client.take_message(|report| report.contains(&name) && value(report, 150) == "F");
+        client.send("5", "");
+        client.wait_for("|35=5|");
+    }
     running.stop();
 }
 

@@ -72,6 +72,11 @@ fn a_new_member_trades_after_a_restart_and_swapped_session_ids_are_reported() {
         "{refused:?}"
     );
 
+    let name = format!("name = \"{}\"", running.cluster.configuration().name);
+    std::fs::write(&other, original.replacen(&name, "name = \"renamed\"", 1)).unwrap();
+    let renamed = check(&other);
+    assert!(!renamed.status.success() && text(&renamed.stderr).contains("another name"), "{renamed:?}");
+
     // A new member.
     std::fs::write(&path, original + NEW_MEMBER).unwrap();
     let new = check(&path);
@@ -88,4 +93,33 @@ fn a_new_member_trades_after_a_restart_and_swapped_session_ids_are_reported() {
     assert_eq!(value(&answer, 1), "50", "it trades for its own account: {answer}");
     cluster.stop().unwrap();
     drop(directory);
+}
+
+#[test]
+fn a_drop_copy_follows_the_file_after_define() {
+    let copy =
+        |sources: &str| format!("[[session]]\nid = 60\ncomp_id = \"COPY\"\ndrop_copy = {{ {sources} }}\n");
+    let more = format!("{TIMING}{}", copy("participants = [1]"));
+    let running = Cluster::start(&LocalPlan { more, ..LocalPlan::of(launcher::Shape::Development) });
+    let path = running.cluster.configuration().path.clone();
+    let original = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, original.replace(&copy("participants = [1]"), &copy("participants = [2]")))
+        .unwrap();
+    assert!(text(&check(&path).stdout).contains("its drop_copy differs"));
+    for _ in 0..2 {
+        running
+            .cluster
+            .console(&["define", "--session", "COPY", "--by", "anna", "--why", "test", "--yes"])
+            .unwrap();
+    }
+    assert!(text(&check(&path).stdout).contains("says the same as the log"));
+
+    let log_on = |comp_id| Client::log_on_as(comp_id, Box::new(Client::connect(running.fix_addresses()[0])));
+    let mut reader = log_on("COPY");
+    for member in ["CLIENT1", "CLIENT2"] {
+        log_on(member).order_until(member, |answer| value(answer, 150) == "0");
+    }
+    let first = reader.take_message(|message| message.contains("|35=8|"));
+    assert_eq!(value(&first, 115), "CLIENT2", "{first}");
+    running.stop();
 }

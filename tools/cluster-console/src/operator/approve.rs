@@ -86,7 +86,7 @@ fn in_words(
 ) -> anyhow::Result<String> {
     Ok(match what {
         OperatorRequest::Command(order) => {
-            describe(order, client.configuration()).context("this console does not know the command")?
+            describe(order, client.configuration()).context("this console cannot show the command")?
         }
         OperatorRequest::Node(staffing) => super::nodes::in_words(*staffing, &client.monitor),
         OperatorRequest::Recover(recovery) => {

@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 use std::io::Write;
 use std::time::Duration;
 use watch::monitor::ClusterMonitor;
-use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
+use wire::{Epoch, Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
 
 /// The retransmit interval for an instruction that has had no response.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
@@ -28,7 +28,9 @@ pub struct InstructionClient {
     shutdown: Shutdown,
     patience: Nanos,
     until: Nanos,
-    pub(super) leading: Option<LeaderHeartbeat>,
+    leading: Option<LeaderHeartbeat>,
+    /// Reports from earlier epochs than this one are outdated.
+    epoch: Epoch,
     send_at: Nanos,
 }
 
@@ -50,7 +52,7 @@ impl InstructionClient {
         let monitor = ClusterMonitor::open(configuration, target.interface)?;
         let patience = Nanos(target.patience.saturating_mul(Nanos::SECOND.0));
         let until = monitor.now().saturating_add(patience);
-        Ok(Self { monitor, shutdown, patience, until, leading: None, send_at: Nanos(0) })
+        Ok(Self { monitor, shutdown, patience, until, leading: None, epoch: Epoch(0), send_at: Nanos(0) })
     }
 
     /// Restarts the timeout, so that the next instruction gets the full `--patience` regardless of the time
@@ -168,9 +170,28 @@ impl InstructionClient {
         Ok(())
     }
 
+    /// Waits for a leader that commits, in the epoch of the loggers' majority or a later one. A host that is cut off from
+    /// the others still reports the leader and the hot engine of its own epoch, and the console may hear it first. With
+    /// `needs_majority` off, the loggers that answer decide, so that a halt does not depend on TCP.
+    pub(super) fn wait_for_leader(&mut self, needs_majority: bool) -> anyhow::Result<LeaderHeartbeat> {
+        self.epoch = loop {
+            match archive::latest_epoch(&self.configuration().loggers()) {
+                (epoch, has_majority) if has_majority || !needs_majority => break epoch,
+                _ => self.receive("a majority of the loggers", &mut |_| {})?,
+            }
+        };
+        loop {
+            match self.leading.filter(|leading| leading.open && leading.epoch >= self.epoch) {
+                Some(leading) => return Ok(leading),
+                None => self.receive("a sequencer that leads", &mut |_| {})?,
+            }
+        }
+    }
+
     /// Sends a command, and waits for its events. A repeated instruction is not executed again, and gets the
     /// events of its first execution.
     pub fn execute(&mut self, signed: &SignedInstruction) -> anyhow::Result<ExecutedCommand> {
+        self.wait_for_leader(false)?;
         while self.leading.is_none_or(|leading| !leading.open) || self.hot().is_none() {
             self.receive("a sequencer that leads and an engine that is hot", &mut |_| {})?;
         }
@@ -227,10 +248,13 @@ impl InstructionClient {
             if is_wanted { Ordering::Equal } else { Ordering::Less }
         };
         loop {
-            self.receive(
-                "its result; the command is committed, and is still being carried out",
-                &mut |_| {},
-            )?;
+            // The command has taken effect, so a script must not take this for a failure and repeat it.
+            if let Err(error) = self.receive("its end", &mut |_| {}) {
+                return Ok(writeln!(
+                    launcher::stdout(),
+                    "The command is accepted, and is still being carried out ({error:#}). So far:"
+                )?);
+            }
             let Some((_, upto)) = self.hot().filter(|(_, upto)| *upto > after) else { continue };
             // If no logger has these events yet, ask for the same range again.
             let Some(found) = self.find_events(after, upto, select) else { continue };
@@ -248,22 +272,6 @@ impl InstructionClient {
         }
     }
 
-    /// Waits until the first logger that responds has synced the command's events. Commands that read the definitions or the
-    /// state see only synced events, so they could otherwise miss what this one has just done.
-    pub fn wait_until_synced(&mut self, command: &ExecutedCommand) -> anyhow::Result<()> {
-        let Some(last) = command.events.last() else { return Ok(()) };
-        let last = Event::read_verified(last)?.header().outbound;
-        loop {
-            let synced = self.monitor.configuration.event_peers().into_iter().find_map(|logger| {
-                HistoryClient::connect(logger, CONNECT_TIMEOUT).ok()?.last_synced_event().ok()
-            });
-            if synced >= Some(last) {
-                return Ok(());
-            }
-            self.receive("a logger to sync its events; the command itself is committed", &mut |_| {})?;
-        }
-    }
-
     /// The hot engine's last executed position and last event number.
     fn hot(&self) -> Option<(Seq, u64)> {
         let engines = self.monitor.configuration.nodes_of(Role::Engine);
@@ -271,7 +279,9 @@ impl InstructionClient {
             engines.filter_map(|node| self.monitor.board.status(node.id)).filter_map(|status| match &status
                 .detail
             {
-                Detail::Engine { mode: EngineMode::Hot, term, outbound, .. } => {
+                Detail::Engine { mode: EngineMode::Hot, term, outbound, .. }
+                    if status.position.epoch >= self.epoch =>
+                {
                     Some((*term, status.position.seq, outbound.0))
                 }
                 _ => None,
@@ -308,11 +318,16 @@ impl InstructionClient {
         Ok(None)
     }
 
+    /// Connections to the loggers that have the events of the present history. In another history, the same numbers
+    /// stand for the results of other commands.
+    fn journals(&self) -> impl Iterator<Item = HistoryClient> {
+        let current = archive::current_loggers(&self.monitor.configuration.loggers()).unwrap_or_default();
+        current.into_iter().filter_map(|logger| HistoryClient::connect(logger, CONNECT_TIMEOUT).ok())
+    }
+
     /// The position of the command that caused this event.
     fn cause_of(&self, event: u64) -> Option<Position> {
-        self.monitor.configuration.event_loggers().find_map(|logger| {
-            let client =
-                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
+        self.journals().find_map(|client| {
             let mut stream = client.follow_events(Outbound(event)).ok()?;
             let piece = stream.next_piece().ok()?;
             let length = usize::from(prelude::peek(piece).ok()?.length);
@@ -346,9 +361,7 @@ impl InstructionClient {
         upto: u64,
         select: impl Fn(&Event<'_>) -> Ordering,
     ) -> Option<Vec<Vec<u8>>> {
-        self.monitor.configuration.event_loggers().find_map(|logger| {
-            let client =
-                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
+        self.journals().find_map(|client| {
             let mut stream = client.follow_events(Outbound(after + 1)).ok()?;
             let (mut last, mut found) = (after, Vec::new());
             while last < upto {

@@ -10,12 +10,8 @@ impl InstructionClient {
     /// Waits for the leader's report, and shows whether the cluster is closed. Returns the closure if it is.
     pub fn show_closure(&mut self, out: &mut impl Write) -> anyhow::Result<Option<Closure>> {
         // A leader reports only committed closures, and may not have committed the frame that begins this one yet.
-        let start = loop {
-            self.receive("a sequencer that leads", &mut |_| {})?;
-            if let Some(leading) = self.leading.filter(|leading| leading.open) {
-                break leading.parent.seq.next();
-            }
-        };
+        let leading = self.wait_for_leader(true)?;
+        let start = leading.parent.seq.next();
         // The leader reports a closure in a separate message after each status. Wait for a second status, so that
         // the message which followed the first has arrived too.
         let mut first_report = None;
@@ -24,6 +20,7 @@ impl InstructionClient {
             let board = &self.monitor.board;
             let reported_at = board.leader().filter(|leader| {
                 matches!(leader.detail, Detail::Sequencer { committed, .. } if committed >= start)
+                    && leader.epoch >= leading.epoch
                     && board.supplement(leader.node).is_some()
             });
             if reported_at.is_some_and(|leader| *first_report.get_or_insert(leader.at) != leader.at) {

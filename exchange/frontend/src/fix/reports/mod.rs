@@ -16,7 +16,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-use crate::exchange::reference_data::{Decimals, Instruments};
+use crate::exchange::reference_data::{Decimals, Instruments, Notation};
 use crate::fix::requests::RejectedOrder;
 use exchange_messages::attachment::{Amount, ShortSale};
 use exchange_messages::contracts::{PositionShrank, rejection_text};
@@ -59,6 +59,8 @@ pub(crate) struct ReportContext<'a> {
     pub(crate) instruments: &'a Instruments,
     /// The clients' CompIDs, by session.
     pub(crate) comp_ids: &'a HashMap<SessionId, String, FxBuildHasher>,
+    /// The market's time zone; `None` for UTC.
+    pub(crate) zone: Option<&'a calendar::Zone>,
 }
 
 /// Sends the report of an event. Returns false for an event that needs none.
@@ -80,31 +82,11 @@ pub(crate) fn report<O: Outbox>(
     if is_unreported(event) {
         return Ok(false);
     }
-    if let Some(contract) = traded_contract(&data).filter(|id| context.instruments.notation(*id).is_none()) {
+    if let Some(contract) = data.reported_contract().filter(|id| report.notation(*id).is_none()) {
         report.removed_contract(fix, now, contract);
         return Ok(true);
     }
     Ok(report.send(fix, now, &data))
-}
-
-/// The contract whose prices and quantities the event reports, if any.
-#[inline]
-fn traded_contract(data: &EventData<'_>) -> Option<InstrumentId> {
-    let instrument = match data {
-        EventData::Accepted(body) => body.order.terms.instrument,
-        EventData::Filled(body) => body.order.terms.instrument,
-        EventData::Cancelled(body) => body.order.terms.instrument,
-        EventData::Replaced(body) => body.order.terms.instrument,
-        EventData::Restated(body) => body.order.terms.instrument,
-        EventData::StatusReported(body) => body.order.terms.instrument,
-        EventData::MassStatusReported(body) => body.order.terms.instrument,
-        EventData::DoneReported(body) => body.instrument,
-        EventData::Rejected(body) if body.reason != RejectReason::UnknownInstrument => {
-            body.order.terms.instrument
-        }
-        _ => return None,
-    };
-    instrument.is_contract().then_some(instrument)
 }
 
 /// Whether an event is suppressed in both protocols, although events of its kind are normally reported.
@@ -424,14 +406,21 @@ impl Report<'_> {
         }
     }
 
+    /// The notation of the event's instrument, which may be a contract that was removed long ago.
+    #[inline]
+    fn notation(&self, instrument: InstrumentId) -> Option<Notation> {
+        let known = self.context.instruments;
+        known.notation(instrument).or_else(|| Some(known.attached_notation(self.attached.value()?)))
+    }
+
     fn decimals(&self, instrument: InstrumentId) -> Decimals {
-        self.context.instruments.notation(instrument).map(|notation| notation.decimals).unwrap_or_default()
+        self.notation(instrument).map(|notation| notation.decimals).unwrap_or_default()
     }
 
     /// Writes a fill's fee as Commission (12), in the instrument's currency. Writes nothing if this exchange
     /// does not settle the instrument's trades.
     fn fee(&self, f: &mut Fields<'_>, instrument: InstrumentId, fee: Money) {
-        let notation = self.context.instruments.notation(instrument);
+        let notation = self.notation(instrument);
         if let Some(currency) = notation.and_then(|notation| notation.currency) {
             f.decimal(tags::COMMISSION, fee.0, currency.decimals);
             f.char(tags::COMM_TYPE, COMMISSION_IS_AMOUNT);
@@ -439,7 +428,7 @@ impl Report<'_> {
     }
 
     fn symbol(&self, f: &mut Fields<'_>, instrument: InstrumentId) {
-        match self.context.instruments.notation(instrument) {
+        match self.notation(instrument) {
             Some(known) => f.bytes(tags::SYMBOL, known.symbol.as_bytes()),
             None if instrument == InstrumentId::ALL => f.str(tags::SYMBOL, NO_SYMBOL),
             None => f.text(tags::SYMBOL, format_args!("{instrument}")),

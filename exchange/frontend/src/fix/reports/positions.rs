@@ -2,13 +2,14 @@
 
 use super::{Dialect, Report, ReportContext, codes, write_route};
 use crate::exchange::reference_data::Notation;
+use calendar::Zone;
 use exchange_messages::contracts::{ContractHolding, ContractState};
 use exchange_messages::event::{MassStatusRejected, PositionSettled, RejectReason};
 use exchange_messages::holdings::NextHolding;
 use exchange_messages::strings::AttachedStrings;
 use exchange_messages::{AttachmentKind, InstrumentId, Money, Price};
 use fix::tags::{self, msg_type};
-use fix::{Fields, Outbox, SOH, Session, amount, timestamp};
+use fix::{Fields, Outbox, SOH, Session, amount};
 use wire::{Event, Nanos};
 
 /// PosReqResult (728).
@@ -155,7 +156,7 @@ impl Report<'_> {
     /// Reports a settlement as an unsolicited PositionReport (AP), or as News (B) in FIX 4.2, which has no such message.
     pub(super) fn settlement<O: Outbox>(&self, fix: &mut Session<O>, now: Nanos, settled: &PositionSettled) {
         let PositionSettled { account, instrument, size, price, paid, realized, .. } = *settled;
-        let Some(notation) = self.context.instruments.notation(instrument) else {
+        let Some(notation) = self.notation(instrument) else {
             return self.removed_contract(fix, now, instrument);
         };
         if !self.dialect.has_message(msg_type::POSITION_REPORT) {
@@ -187,7 +188,8 @@ impl Report<'_> {
         });
     }
 
-    /// Replaces a report about a contract whose symbol and decimals this gateway no longer knows. Its figures would be wrong.
+    /// Replaces a report of rules 10 about a contract whose symbol and decimals this gateway no longer knows. Its figures
+    /// would be wrong.
     #[cold]
     pub(super) fn removed_contract<O: Outbox>(
         &self,
@@ -220,7 +222,8 @@ impl Report<'_> {
 
     fn position(&self, f: &mut Fields<'_>, notation: Notation, figures: &Figures<'_>) {
         let Notation { symbol, decimals, currency } = notation;
-        f.bytes(tags::CLEARING_BUSINESS_DATE, &timestamp::to_text(self.header.timestamp)[.."YYYYMMDD".len()]);
+        let date = self.context.zone.cloned().unwrap_or(Zone::UTC).date(self.header.timestamp);
+        f.text(tags::CLEARING_BUSINESS_DATE, format_args!("{}", date.strftime("%Y%m%d")));
         f.bytes(tags::SYMBOL, symbol.as_bytes());
         if let Some(currency) = currency {
             f.bytes(tags::CURRENCY, currency.code.as_bytes());

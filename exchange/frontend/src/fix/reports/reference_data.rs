@@ -86,6 +86,7 @@ fn securities<O: Outbox>(
             part.len() > CONTRACTS_PER_LIST && part.iter().any(|found| found.id.is_contract());
         let (part, behind) = if has_contracts { rest.split_at(CONTRACTS_PER_LIST) } else { (part, behind) };
         fix.send(now, msg_type::SECURITY_LIST, |f| {
+            write_encoding(f, part, known);
             f.bytes(tags::SECURITY_REQ_ID, request.id.text().as_bytes());
             id.write(f, tags::SECURITY_RESPONSE_ID);
             f.u64(tags::SECURITY_REQUEST_RESULT, result as u64);
@@ -131,15 +132,16 @@ fn definitions<O: Outbox>(
         }
         InstrumentFilter::All | InstrumentFilter::One(_) => None,
     };
-    let mut send = |write: &dyn Fn(&mut Fields<'_>)| {
+    let mut send = |defined: &[&Instrument], write: &dyn Fn(&mut Fields<'_>)| {
         fix.send(now, msg_type::SECURITY_DEFINITION, |f| {
+            write_encoding(f, defined, known);
             f.bytes(tags::SECURITY_REQ_ID, request.id.text().as_bytes());
             id.write(f, tags::SECURITY_RESPONSE_ID);
             write(f);
         });
     };
     if let Some(text) = rejection {
-        return send(&|f| {
+        return send(&[], &|f| {
             dialect.write_no_definition(f, matches!(request.instruments, InstrumentFilter::Unknown(_)));
             if let InstrumentFilter::Unknown(symbol) = request.instruments {
                 f.bytes(tags::SYMBOL, symbol_or_none(&symbol));
@@ -148,12 +150,19 @@ fn definitions<O: Outbox>(
         });
     }
     for instrument in found {
-        send(&|f| {
+        send(&[instrument], &|f| {
             dialect.write_definition(f, is_list, found.len() as u64, instrument);
             let listed = known.contract(instrument.id);
             specification(f, instrument, listed);
             terms(f, instrument, listed, request);
         });
+    }
+}
+
+/// Writes MessageEncoding (347) if a description of these instruments needs it. It is a header field, so it must come first.
+fn write_encoding(f: &mut Fields<'_>, instruments: &[&Instrument], known: &Instruments) {
+    if instruments.iter().filter_map(|found| known.contract(found.id)).any(|it| !it.description.is_ascii()) {
+        f.str(tags::MESSAGE_ENCODING, "UTF-8");
     }
 }
 
@@ -165,7 +174,12 @@ fn symbol_or_none(symbol: &Symbol) -> &[u8] {
 fn specification(f: &mut Fields<'_>, instrument: &Instrument, listed: Option<&ListedContract>) {
     f.bytes(tags::SYMBOL, instrument.symbol.as_bytes());
     if let Some(listed) = listed {
-        f.str(tags::SECURITY_DESC, &listed.description);
+        // FIX allows other characters than ASCII only in its encoded fields.
+        f.str(tags::SECURITY_DESC, &listed.description.replace(|letter: char| !letter.is_ascii(), "?"));
+        if !listed.description.is_ascii() {
+            f.u64(tags::ENCODED_SECURITY_DESC_LEN, listed.description.len() as u64);
+            f.str(tags::ENCODED_SECURITY_DESC, &listed.description);
+        }
     } else if instrument.purpose == Purpose::Testing {
         f.str(tags::SECURITY_DESC, "test symbol");
     }

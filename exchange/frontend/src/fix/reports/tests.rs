@@ -118,7 +118,8 @@ impl TestSession {
         }
         set_publisher(&mut buffer[..length], PublishingEngine::default());
         let event = Event::read(&buffer[..length]).unwrap();
-        let context = ReportContext { instruments: &self.instruments, comp_ids: &HashMap::default() };
+        let context =
+            ReportContext { instruments: &self.instruments, comp_ids: &HashMap::default(), zone: None };
         let has_report = report(&mut self.fix, NOW, &event, context).unwrap();
         let messages = self.take_messages();
         assert_eq!(messages.len(), usize::from(has_report));

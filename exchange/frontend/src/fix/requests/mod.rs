@@ -51,6 +51,8 @@ pub(crate) enum Request {
     MassCancel(MassCancel),
     Status(StatusRequest),
     MassStatus(MassStatusRequest),
+    /// A query for an account's balances or positions, which one event answers.
+    Holdings(MassStatusRequest),
     /// A mass quote or quote cancel. Requires rules version 6.
     Quote(QuoteRequest),
     /// A ledger request. Requires rules version 3.
@@ -111,7 +113,14 @@ pub(crate) fn reject<B: Copy>(body: B, reason: RejectionReason, text: &str) -> E
 impl Request {
     /// Whether the request is read-only.
     pub(crate) fn is_query(&self) -> bool {
-        matches!(self, Self::Status(_) | Self::MassStatus(_) | Self::ReferenceData(_) | Self::Definitions(_))
+        matches!(
+            self,
+            Self::Status(_)
+                | Self::MassStatus(_)
+                | Self::Holdings(_)
+                | Self::ReferenceData(_)
+                | Self::Definitions(_)
+        )
     }
 
     pub(crate) fn new_order(&self) -> Option<&NewOrder> {
@@ -151,6 +160,7 @@ impl Request {
             Self::Quote(request) => request.command.id,
             Self::Definitions(_) => ClOrdId::default(),
             Self::MassStatus(MassStatusRequest { request, .. })
+            | Self::Holdings(MassStatusRequest { request, .. })
             | Self::ReferenceData(ReferenceDataRequest { id: request, .. }) => *request,
             Self::PossResend(PossResendRequest::New(Extended {
                 body: NewOrder { cl_ord_id, .. }, ..
@@ -352,7 +362,7 @@ pub(crate) fn read(
         }
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),
-        b"AN" => positions::read(message, session, client_seq, attached).map(Request::MassStatus),
+        b"AN" => positions::read(message, session, client_seq, attached).map(Request::Holdings),
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
         b"c" => reference_data::definition(message, instruments).map(Request::ReferenceData),
         b"g" => reference_data::phase(message, instruments).map(Request::ReferenceData),

@@ -1,0 +1,89 @@
+//! Chooses the loggers for a reader that asks once, such as a console, as a follower chooses them all the time.
+
+use crate::history_client::HistoryClient;
+use crate::logger_state::{CONNECT_TIMEOUT, ask_all};
+use crate::survey::{Evidence, Objection, Survey, latest_majority};
+use seal::Peer;
+use std::cmp::Reverse;
+use std::fmt::Write;
+use std::time::{Duration, Instant};
+use wire::{Epoch, Nanos};
+
+/// The choice is made within this time. It outlasts an election, after which journals are verified anew.
+const PATIENCE: Duration = Duration::from_secs(4);
+/// Answers must not expire during one round, which a silent logger prolongs.
+const MAX_AGE: Nanos = Nanos(10 * Nanos::SECOND.0);
+const ROUND_INTERVAL: Duration = Duration::from_millis(10);
+
+/// No logger is known to hold the cluster's present history.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("no logger can be read ({0}): see `lockstep status`")]
+pub struct NoCurrentLogger(String);
+
+/// Returns the loggers whose events belong to the cluster's present history, the one with the most events first.
+/// That one has the events of all that was committed before this call, unless no engine has executed it in time.
+///
+/// `loggers` must be all loggers, also those without events, since a majority of the voters has to answer.
+///
+/// # Errors
+/// No majority answers, or no logger of the latest epoch has events.
+#[expect(clippy::disallowed_methods, reason = "it waits for real loggers, and is no part of a core")]
+pub fn current_loggers(loggers: &[Peer]) -> Result<Vec<Peer>, NoCurrentLogger> {
+    let mut survey = Survey::new(loggers.iter().map(|logger| logger.address), Evidence::Majority, MAX_AGE);
+    let began = Instant::now();
+    // An answer tells of a time before it was asked for, so the survey's time cannot begin at 0.
+    let clock = || Nanos(MAX_AGE.0 + began.elapsed().as_nanos() as u64);
+    loop {
+        let asked_at = clock();
+        let answers = ask_all(loggers);
+        let (now, is_deserted) = (clock(), answers.iter().all(Option::is_none));
+        for (logger, answer) in loggers.iter().zip(answers) {
+            if let Some((state, age)) = answer {
+                survey.handle_answer(now, logger.address, asked_at.since(age), state);
+            }
+        }
+        let is_late = is_deserted || began.elapsed() >= PATIENCE;
+        if is_late || survey.has_events_as_of(MAX_AGE) {
+            let admitted = loggers.iter().filter(|logger| survey.admit(now, logger.address).is_ok());
+            let mut current: Vec<_> = admitted
+                .filter_map(|logger| {
+                    let last = HistoryClient::connect(*logger, CONNECT_TIMEOUT).ok()?.last_event().ok()?;
+                    survey.has_journal(now, logger.address).then_some((last, *logger))
+                })
+                .collect();
+            current.sort_by_key(|(last, _)| Reverse(*last));
+            if !current.is_empty() {
+                return Ok(current.into_iter().map(|(_, logger)| logger).collect());
+            }
+        }
+        if is_late {
+            return Err(objections(&survey, now, loggers));
+        }
+        std::thread::park_timeout(ROUND_INTERVAL);
+    }
+}
+
+/// Asks `loggers` once for the latest epoch that any of them knows. Also returns whether a majority of the voters has
+/// answered, without which there may be a later one.
+#[must_use]
+pub fn latest_epoch(loggers: &[Peer]) -> (Epoch, bool) {
+    let answers = ask_all(loggers);
+    let states: Vec<_> = answers.iter().flatten().map(|(state, _)| (state, ())).collect();
+    let latest = states.iter().map(|(state, ())| state.latest_epoch()).max();
+    (latest.unwrap_or(Epoch(0)), latest_majority(&states).is_some())
+}
+
+fn objections(survey: &Survey, now: Nanos, loggers: &[Peer]) -> NoCurrentLogger {
+    let mut text = String::new();
+    for Peer { address, .. } in loggers {
+        let separator = if text.is_empty() { "" } else { "; " };
+        let _ = match survey.admit(now, *address) {
+            Err(objection) => write!(text, "{separator}{address}: {objection}"),
+            Ok(_) if survey.has_journal(now, *address) => {
+                write!(text, "{separator}{address}: {}", Objection::Silent)
+            }
+            Ok(_) => write!(text, "{separator}{address}: it keeps no events"),
+        };
+    }
+    NoCurrentLogger(text)
+}

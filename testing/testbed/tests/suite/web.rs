@@ -446,7 +446,7 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
     stream.receive_until(|message| message["channel"] == "cluster");
     for channel in ["book", "trades"] {
         stream.send(&json!({ "subscribe": channel, "symbol": "AMZN" }));
-        let message = stream.receive_until(|message| !message["error"].is_null());
+        let message = stream.receive_error();
         assert_eq!(message["error"]["status"], 503, "{message}");
     }
 
@@ -463,7 +463,7 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
     // A running web node that loses the loggers does not answer from its old state.
     all_loggers(&cluster, Signal::STOP);
     wait::until("the book is unavailable", || public_client.get_once(book).status == 503);
-    let message = stream.receive_until(|message| !message["error"].is_null());
+    let message = stream.receive_error();
     assert_eq!(message["error"]["status"], 503, "{message}");
     all_loggers(&cluster, Signal::CONT);
     stream.receive_until(|message| message["channel"] == "book" && message["after"].is_null());

@@ -177,13 +177,19 @@ impl WebSocketClient {
     /// Waits for the next message. On a busy machine a web node can be behind at any moment. It then says so in answer to a
     /// subscription, and answers it again later, so that notice is skipped.
     pub(crate) fn receive(&mut self) -> Value {
+        self.receive_until(|_| true)
+    }
+
+    /// Waits for an error, which may be that notice.
+    pub(crate) fn receive_error(&mut self) -> Value {
+        self.find(|message| !message["error"].is_null())
+    }
+
+    fn read_message(&mut self) -> Value {
         // Pings keep the socket's timeout from expiring.
         for _ in 0..MAX_PINGS {
             if let Message::Text(text) = self.0.read().expect("a message arrives") {
-                let message: Value = serde_json::from_str(&text).expect("messages are JSON");
-                if message["subscribe"].is_null() || message["error"]["code"] != "notCurrent" {
-                    return message;
-                }
+                return serde_json::from_str(&text).expect("messages are JSON");
             }
         }
         panic!("only pings arrive");
@@ -197,8 +203,14 @@ impl WebSocketClient {
 
     /// Waits for a message that matches.
     pub(crate) fn receive_until(&mut self, mut is_match: impl FnMut(&Value) -> bool) -> Value {
+        self.find(|message| {
+            (message["subscribe"].is_null() || message["error"]["code"] != "notCurrent") && is_match(message)
+        })
+    }
+
+    fn find(&mut self, mut is_match: impl FnMut(&Value) -> bool) -> Value {
         for _ in 0..10_000 {
-            let message = self.receive();
+            let message = self.read_message();
             if is_match(&message) {
                 return message;
             }

@@ -94,7 +94,8 @@ impl Exchange {
         command: &SetAccountStatus,
         context: &mut CommandContext<'_>,
     ) {
-        // The audit trail describes a command by its last event, so cancel the orders before the status changes.
+        // The audit trail shows only a command's last event. Emit the cancellations first, so that it shows the
+        // change of the account's status.
         if command.status.is_restricted() {
             let account = self.ledger.named_account(command.account, context.attachments);
             self.cancel_orders_of_account(account, CancelReason::Operator, context);

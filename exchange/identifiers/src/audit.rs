@@ -6,7 +6,8 @@ use crate::{IdFile, IdLookup, IdOwner, IdReader};
 use hashbrown::HashSet;
 use wire::{Outbound, SessionId};
 
-/// A wrong file lacks many ids, so beyond the first events only one in this many is looked up.
+/// After the first `EVENTS_WITHOUT_SAMPLING` events, only one in this many is looked up. A file from another index
+/// lacks many ids, so a sample finds it.
 const SAMPLE_INTERVAL: u64 = 17;
 const EVENTS_WITHOUT_SAMPLING: u64 = 1 << 20;
 
@@ -17,10 +18,12 @@ pub struct Audit<F> {
     last: Outbound,
     participants: Participants,
     events: u64,
-    /// An order id was not found. That is right if a day ends later.
+    /// Whether a client order id was not found. A later end of day clears this, because the id may have expired
+    /// then.
     lacks_order_id: bool,
-    /// The sessions of ledger ids that were not found. That is right if the session changes hands later. Session 0
-    /// stands for requests that name their participant.
+    /// The sessions with a ledger id that was not found. Ids are looked up under the session's current participant,
+    /// so a later reassignment of the session explains the miss and clears it. Requests that name their own
+    /// participant are recorded under session 0, which is never cleared.
     lacking_sessions: HashSet<SessionId>,
 }
 

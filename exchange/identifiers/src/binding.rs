@@ -1,8 +1,9 @@
 //! The binding file, which proves that the data files of a directory are those that its state file was written for.
 //!
-//! A namesake from another gateway is intact by its own checksums, but lacks ids or has hashed them with other seeds.
-//! The binding holds a digest of the state file and of a fingerprint of each data file. The state file in turn names
-//! the cluster and a position in its history. Nothing names a node, so a copy of the whole directory is valid.
+//! A data file copied from another gateway's index passes its own checksums. But it may hold other ids, or have
+//! hashed them with other seeds, so lookups would miss used ids and retries would execute twice. The binding holds
+//! a digest of the state file and of a fingerprint of each data file. The state file in turn names the cluster and
+//! a position in its log. Nothing names a node, so a copy of the whole directory is valid at any gateway.
 //!
 //! It is a file of its own because release 0.6.0 must be able to read the state file. That release deletes the binding.
 //! The binding is replaced before the state file, and so has the digests of both the new state and the previous one.
@@ -47,7 +48,7 @@ pub(crate) fn read(storage: &impl IdStorage) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Replaces the binding file. Without digests, it condemns the files that are there.
+/// Replaces the binding file. An empty list of digests matches no state, which forces a rebuild at the next start.
 pub(crate) fn write(
     storage: &mut impl IdStorage,
     digests: impl IntoIterator<Item = Digest>,

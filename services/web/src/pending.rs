@@ -4,8 +4,9 @@
 //! loggers deliver up to `timing.lead` (a configured delay) later. The events are the fallback if the gateway has
 //! died. Whichever source comes first resolves the request, and the other is ignored.
 //!
-//! Both name only the request's id, which its retries share. That suffices for an execution, because it answers every
-//! attempt. A rejection answers only one, so each attempt takes its own from the session's client.
+//! Reports and events identify a request only by its id, which all retries share. That is enough for a success,
+//! which holds for every attempt. A rejection holds for one attempt only, so rejections are not matched here: each
+//! attempt gets its own from the binary client, which matches responses in order.
 
 use crate::state::ExchangeState;
 use exchange_messages::event::{EventData, OrderStatus, RejectReason};
@@ -159,7 +160,8 @@ impl PendingRequests {
     ) {
         let key = (session, name);
         let mut requests = self.lock();
-        // A report that its event has overtaken belongs to an earlier request with this id.
+        // If the report's event had arrived before this request was registered, the report belongs to an earlier
+        // request with the same id.
         if requests.waiting.get(&key).is_some_and(|waiting| event <= waiting.after) {
             return;
         }

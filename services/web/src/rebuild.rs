@@ -84,7 +84,9 @@ struct Shared {
     /// state.
     reached: AtomicU64,
     limit: AtomicU64,
-    /// Whether retention has been applied to the rebuilt files. Adopting them earlier would bring removed records back.
+    /// Whether records older than the retention period have been removed from the rebuilt files. The replay
+    /// recreates them, so the live state must not switch to these files before that, or clients would see expired
+    /// records again.
     is_trimmed: AtomicBool,
     shutdown: Shutdown,
 }
@@ -200,7 +202,8 @@ impl Replay {
         }
     }
 
-    /// Writes what is due, and applies retention once the replay has passed `began_at`, the live state's event at its start.
+    /// Flushes the rebuilt state's buffers. Once the replay has reached event `began_at`, where the live state was
+    /// when the rebuild started, this also removes the expired records.
     fn write(&self, started: &Started, began_at: u64) -> io::Result<()> {
         let Some(state) = &*self.0.state() else { return Ok(()) };
         write_due(state);

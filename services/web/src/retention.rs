@@ -56,8 +56,9 @@ pub(crate) fn start(
     })
 }
 
-/// Applies the retention periods to a history that has been rebuilt from the events, before any client can read it.
-/// With an archive, old records stay readable anyway, and the next pass must move them there.
+/// Removes expired records from a history that has been rebuilt from the events, before any client can read it.
+/// Does nothing if an archive is configured: expired records then stay readable, and the retention thread must copy
+/// them to the archive before it removes them.
 pub(crate) fn trim_rebuilt(started: &Started, state: &RwLock<ExchangeState>) -> io::Result<()> {
     let (archive, now) = (&started.description.archive, started.clock.now());
     let directory =

@@ -1,4 +1,5 @@
-//! Chooses the loggers for a reader that asks once, such as a console, as a follower chooses them all the time.
+//! Chooses the loggers that a one-off reader, such as the console, may read. It applies the followers' rules
+//! ([`Survey`]) once.
 
 use crate::history_client::HistoryClient;
 use crate::logger_state::{CONNECT_TIMEOUT, ask_all};
@@ -9,9 +10,11 @@ use std::fmt::Write;
 use std::time::{Duration, Instant};
 use wire::{Epoch, Nanos};
 
-/// The choice is made within this time. It outlasts an election, after which journals are verified anew.
+/// How long to wait for a usable logger. It covers a leader election, after which each logger must verify its
+/// events again.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// Answers must not expire during one round, which a silent logger prolongs.
+/// How long a logger's response counts. It must outlast one round of requests, including the timeout for a silent
+/// logger.
 const MAX_AGE: Nanos = Nanos(10 * Nanos::SECOND.0);
 const ROUND_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -31,7 +34,7 @@ pub struct NoCurrentLogger(String);
 pub fn current_loggers(loggers: &[Peer]) -> Result<Vec<Peer>, NoCurrentLogger> {
     let mut survey = Survey::new(loggers.iter().map(|logger| logger.address), Evidence::Majority, MAX_AGE);
     let began = Instant::now();
-    // An answer tells of a time before it was asked for, so the survey's time cannot begin at 0.
+    // A response's age is subtracted from this clock, so start it at `MAX_AGE` instead of 0 to leave room for that.
     let clock = || Nanos(MAX_AGE.0 + began.elapsed().as_nanos() as u64);
     loop {
         let asked_at = clock();

@@ -111,7 +111,9 @@ impl Exchange {
         Ok(())
     }
 
-    /// Derives what the reports about each contract carry, after a change of the rules or from a snapshot.
+    /// Rebuilds the table of each contract's symbol, currency and decimals, which the engine attaches to reports.
+    /// Snapshots do not store the table, and it is empty before rules version 11, so call this after loading a
+    /// snapshot or activating rules.
     pub(crate) fn derive_notations(&mut self) {
         let named = self
             .instruments

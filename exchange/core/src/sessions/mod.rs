@@ -183,7 +183,8 @@ pub(crate) struct Sessions {
     pub(crate) keys: Keys,
     /// The logon settings of sessions that operators created at runtime.
     pub(crate) logins: BTreeMap<SessionId, SessionLogin>,
-    /// What each contract's reports carry. It is derived from the instruments, and empty before rules version 11.
+    /// Each contract's symbol, currency and decimals, to attach to its reports. Derived from the instruments, and
+    /// empty before rules version 11.
     pub(crate) notations: BTreeMap<InstrumentId, ContractNotation>,
     /// `(owner, agent)` while executing a request that the session `agent` sent on behalf of `owner`.
     acting: Option<(SessionId, SessionId)>,

@@ -39,7 +39,9 @@ fn run(started: &Started, mut view: AuditView) -> Option<bool> {
         match follower.receive(&mut view) {
             _ if started.shutdown.requested() => return None,
             Ok(_) => {}
-            // Begin with the oldest event that is left. A logger contradicts a guess of its command with the right one.
+            // The early events have been removed, so start at the oldest one left. A follower needs that event's
+            // log position, which is unknown here. Pass a placeholder: the follower then fails with `Lost`, which
+            // carries the real position, and the next arm restarts from there.
             Err(FollowError::Gone { first, .. }) => follower = after(first, Position::GENESIS),
             Err(FollowError::Lost { known, found, .. }) if known.cause == Position::GENESIS => {
                 follower = after(known.outbound, found);

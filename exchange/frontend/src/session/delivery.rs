@@ -47,7 +47,8 @@ pub(crate) struct ReportDelivery {
     waiting: WaitingEvents,
     /// The last event that was reported, or that needs no report.
     delivered: ReportSeq,
-    /// While the client only looks, the value that `delivered` returns to afterwards.
+    /// Set during a read-only logon (`Logon::ONLY_LOOKS`): the real delivery watermark. `delivered` is reset to it
+    /// when that connection ends, so the session's own client still gets the reports.
     borrowed_at: Option<ReportSeq>,
     /// Another gateway may have reported the events up to this one.
     uncertain_upto: ReportSeq,

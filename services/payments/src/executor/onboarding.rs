@@ -1,5 +1,6 @@
-//! Makes up for lost webhooks about sellers who have finished their onboarding. The provider's lists cannot: it lists
-//! accounts by their creation, and has their events only under each account.
+//! Polls the provider for sellers who have finished their onboarding, in case the `account.updated` webhook was
+//! lost. The usual catch-up cannot find them: the provider lists accounts only by creation time, and the platform's
+//! list of events omits those of connected accounts.
 
 use super::App;
 use super::provider_calls::ask_about_account;
@@ -7,10 +8,12 @@ use crate::database::{Connection, DatabaseError, connected_accounts};
 use crate::provider::{AccountAction, AccountAnswer};
 use crate::shop_webhooks::events;
 
-/// The most accounts in one pass, which shares the provider's rate limit with payments.
+/// The maximum number of accounts polled per hourly check. Each costs one request, and payments need the same rate
+/// limit at the provider.
 const ACCOUNTS_PER_PASS: u32 = 1_000;
 
-/// Asks the provider about the accounts that were unfinished, and tells the shops of those that no longer are.
+/// Fetches the connected accounts whose onboarding the database records as unfinished. For each that is now
+/// finished, updates the database and queues an `account.updated` webhook for the shop.
 pub(super) async fn check(app: &App) -> Result<(), DatabaseError> {
     let unfinished =
         |connection: &mut Connection| connected_accounts::unfinished(connection, ACCOUNTS_PER_PASS);

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use wire::SessionId;
 
-/// An id is remembered until at least this many newer ones are in doubt. Far fewer requests can be on their way.
+/// The size of each of the two generations of ids. When the newer one is full, the older one is evicted. That
+/// bounds the memory, and is far more than can be in flight.
 const GENERATION_LEN: usize = 1 << 17;
 
 type Generations = [BTreeSet<(SessionId, ClOrdId)>; 2];

@@ -176,7 +176,8 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     receiver.wait_for("new-invoice", 1);
     assert!(receiver.attempts().iter().any(|attempt| attempt.body["type"] == "wallet.history_removed"));
 
-    // A history that is rebuilt from the events has had its retention before anybody reads it.
+    // A rebuild replays all events, including expired postings. They must be removed again before a client can read
+    // them.
     hosts.stop_all();
     std::fs::remove_dir_all(hosts.path("data/web-1/history")).unwrap();
     let key = start(&mut hosts);

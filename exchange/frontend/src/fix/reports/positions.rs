@@ -188,8 +188,8 @@ impl Report<'_> {
         });
     }
 
-    /// Replaces a report of rules 10 about a contract whose symbol and decimals this gateway no longer knows. Its figures
-    /// would be wrong.
+    /// Sends a News (B) instead of a report about a removed contract, if neither this gateway nor the event has the
+    /// contract's symbol and decimals. Only events from rules version 10 lack them.
     #[cold]
     pub(super) fn removed_contract<O: Outbox>(
         &self,

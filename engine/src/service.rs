@@ -10,6 +10,7 @@ use anyhow::Context;
 use app::Machine;
 use archive::SnapshotStore;
 use bus::Multicast;
+use memory::MemoryKeeper;
 use std::os::fd::RawFd;
 use wire::Nanos;
 
@@ -19,12 +20,24 @@ use wire::Nanos;
 /// The engine fails to start or hits a fatal error.
 pub fn run_machine<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<()> {
     let mut engine = open_node::<M>(started, config)?;
+    let _keeper = start_keeper(started);
     let ended = run_threads(&mut engine, started);
     // Log the final position and digest only after a clean stop. After an error the state may be corrupt.
     if ended.is_ok() {
         log_end(&engine);
     }
     ended
+}
+
+/// Leaves the freeing of a killed engine's memory to a process that yields to all others. The kernel would otherwise do
+/// that at normal priority, and the nodes on the same cores would deliver the successor's events milliseconds late.
+fn start_keeper(started: &Started) -> Option<MemoryKeeper> {
+    started.description.nodes_of(cluster::Role::Engine).nth(1)?;
+    let keeper = MemoryKeeper::start().and_then(|keeper| keeper.yield_to_others().map(|()| keeper));
+    let keeper = keeper.inspect_err(|error| {
+        tracing::info!(%error, "cannot start the memory keeper: if this process is killed, the other nodes on its host pause for some milliseconds");
+    });
+    keeper.ok()
 }
 
 /// Opens an engine that receives and matches on a single thread, which it may share with other nodes.

@@ -11,7 +11,9 @@
 use cluster::status::Overload;
 use cluster::{HotEngine, NodeHeartbeat};
 use frontend::WatermarkGauge;
+use node::configuration::UncommittedLimit;
 use std::collections::BTreeMap;
+use wire::slots::ExtraSlots;
 use wire::{Nanos, NodeId, Seq};
 
 /// The thresholds and timeouts that decide when new orders are shed.
@@ -19,9 +21,8 @@ use wire::{Nanos, NodeId, Seq};
 pub struct BackpressureLimits {
     /// The maximum backlog of committed frames for an engine: the capacity of its input ring.
     pub engine_backlog: usize,
-    /// The number of uncommitted frames at which the sequencer pauses. During a flood of client input, it also
-    /// limits the unanswered requests.
-    pub uncommitted: usize,
+    /// The limit on unanswered requests during a flood of client input.
+    pub flood: UncommittedLimit,
     /// The cluster counts as leaderless after this long without a leader heartbeat. Must exceed the duration
     /// of a failover.
     pub leader_timeout: Nanos,
@@ -135,12 +136,13 @@ impl Backpressure {
         Some(self.engines.get(&self.hot?.engine)?.executed)
     }
 
-    /// The reason to shed new orders now, if any.
+    /// The reason to shed new orders now, if any. `long` has the log's recent long frames.
     #[inline]
-    pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
+    pub(crate) fn overload(&mut self, now: Nanos, committed: Seq, long: &ExtraSlots) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
-        let engine_backlog = self.estimate_backlog(now, self.hot.map(|hot| hot.engine), committed);
-        let successor_backlog = self.estimate_backlog(now, self.hot.and_then(|hot| hot.successor), committed);
+        let engine_backlog = self.estimate_backlog(now, self.hot.map(|hot| hot.engine), committed, long);
+        let successor_backlog =
+            self.estimate_backlog(now, self.hot.and_then(|hot| hot.successor), committed, long);
         let (engine_lags, successor_lags) =
             (self.engine.update(engine_backlog), self.successor.update(successor_backlog));
         if successor_lags {
@@ -166,17 +168,15 @@ impl Backpressure {
         }
     }
 
-    /// Estimates an engine's backlog of committed frames. While its last report is fresh, frames committed
+    /// Estimates an engine's backlog of committed frames, in [slots](wire::slots). While its last report is fresh, frames committed
     /// since then are assumed to be in flight. Once the report is stale, the engine is assumed to have
     /// executed nothing since.
     #[inline]
-    fn estimate_backlog(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
+    fn estimate_backlog(&self, now: Nanos, engine: Option<NodeId>, committed: Seq, long: &ExtraSlots) -> u64 {
         let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
-        if now.since(report.at) < self.limits.report_validity {
-            report.waiting
-        } else {
-            committed.0.saturating_sub(report.executed.0)
-        }
+        let (executed, is_fresh) = (report.executed.0, now.since(report.at) < self.limits.report_validity);
+        let commands = if is_fresh { report.waiting } else { committed.0.saturating_sub(executed) };
+        commands + long.after(executed) - long.after(executed + commands)
     }
 }
 
@@ -191,12 +191,28 @@ mod tests {
     const SUCCESSOR: NodeId = NodeId(3);
     const LIMITS: BackpressureLimits = BackpressureLimits {
         engine_backlog: 100,
-        uncommitted: 10,
+        flood: UncommittedLimit::fixed(10),
         leader_timeout: Nanos(500),
         report_validity: Nanos(50),
         successor_patience: Nanos(1_000),
         answer_patience: Nanos(1_000),
     };
+
+    impl Backpressure {
+        fn overload_of_short_frames(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
+            self.overload(now, committed, &ExtraSlots::default())
+        }
+    }
+
+    #[test]
+    fn long_frames_fill_the_ring_of_an_engine_by_their_bytes() {
+        let (mut backpressure, mut long) = (without_load(), ExtraSlots::default());
+        (1_001..=1_020).for_each(|seq| long.add(seq, 7));
+        for (committed, why) in [(1_011, None), (1_012, Some(Overload::Engine))] {
+            backpressure.handle_event(Nanos(1), HOT, Seq(1_000), Seq(committed));
+            assert_eq!(backpressure.overload(Nanos(1), Seq(committed), &long), why);
+        }
+    }
 
     fn at(seq: u64) -> Position {
         Position { seq: Seq(seq), ..Position::GENESIS }
@@ -227,7 +243,7 @@ mod tests {
         for engine in [HOT, SUCCESSOR] {
             backpressure.handle_engine_heartbeat(Nanos(0), engine, &present(1_000, true), Seq(1_000));
         }
-        assert_eq!(backpressure.overload(Nanos(0), Seq(1_000)), None);
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(0), Seq(1_000)), None);
         backpressure
     }
 
@@ -242,16 +258,24 @@ mod tests {
         ];
         for (executed, committed, why) in steps {
             backpressure.handle_event(Nanos(1), HOT, Seq(executed), Seq(committed));
-            assert_eq!(backpressure.overload(Nanos(1), Seq(committed)), why, "{executed} of {committed}");
+            assert_eq!(
+                backpressure.overload_of_short_frames(Nanos(1), Seq(committed)),
+                why,
+                "{executed} of {committed}"
+            );
         }
     }
 
     #[test]
     fn a_frozen_engine_is_noticed_though_it_reports_nothing() {
         let mut backpressure = without_load();
-        assert_eq!(backpressure.overload(Nanos(49), Seq(1_500)), None, "its last report still holds");
-        assert_eq!(backpressure.overload(Nanos(50), Seq(1_089)), None);
-        assert_eq!(backpressure.overload(Nanos(50), Seq(1_090)), Some(Overload::Engine));
+        assert_eq!(
+            backpressure.overload_of_short_frames(Nanos(49), Seq(1_500)),
+            None,
+            "its last report still holds"
+        );
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(50), Seq(1_089)), None);
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(50), Seq(1_090)), Some(Overload::Engine));
     }
 
     #[test]
@@ -268,7 +292,7 @@ mod tests {
                 &present(5_000 - behind, false),
                 committed,
             );
-            backpressure.overload(Nanos(now), committed)
+            backpressure.overload_of_short_frames(Nanos(now), committed)
         };
         assert_eq!(overload(1, 90), Some(Overload::Successor));
         assert_eq!(overload(400, 69), None);
@@ -284,12 +308,12 @@ mod tests {
     fn a_successor_that_takes_over_counts_as_the_hot_engine() {
         let mut backpressure = without_load();
         backpressure.handle_engine_heartbeat(Nanos(1), SUCCESSOR, &present(1_000, true), Seq(1_095));
-        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Successor));
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(1), Seq(1_095)), Some(Overload::Successor));
         backpressure.handle_hot(hot(2, SUCCESSOR, Some(HOT), None));
-        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Engine));
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(1), Seq(1_095)), Some(Overload::Engine));
         // Late messages of the former term change nothing.
         backpressure.handle_hot(hot(1, HOT, Some(SUCCESSOR), Some(SUCCESSOR)));
-        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Engine));
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(1), Seq(1_095)), Some(Overload::Engine));
     }
 
     #[test]
@@ -297,21 +321,28 @@ mod tests {
         let mut backpressure = without_load();
         backpressure.handle_leader_heartbeat(Nanos(10));
         for now in [10, 200, 509] {
-            assert_eq!(backpressure.overload(Nanos(now), Seq(1_000)), None);
+            assert_eq!(backpressure.overload_of_short_frames(Nanos(now), Seq(1_000)), None);
         }
-        assert_eq!(backpressure.overload(Nanos(510), Seq(1_000)), Some(Overload::Leaderless));
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(510), Seq(1_000)), Some(Overload::Leaderless));
         backpressure.handle_leader_heartbeat(Nanos(511));
-        assert_eq!(backpressure.overload(Nanos(511), Seq(1_000)), None);
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(511), Seq(1_000)), None);
     }
 
     #[test]
     fn a_gateway_that_stood_still_does_not_take_the_leader_for_silent() {
         let mut backpressure = without_load();
         backpressure.handle_leader_heartbeat(Nanos(10));
-        assert_eq!(backpressure.overload(Nanos(10), Seq(1_000)), None);
-        assert_eq!(backpressure.overload(Nanos(5_000), Seq(1_000)), None, "it has only just woken");
-        assert_eq!(backpressure.overload(Nanos(5_300), Seq(1_000)), None);
-        assert_eq!(backpressure.overload(Nanos(5_500), Seq(1_000)), Some(Overload::Leaderless));
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(10), Seq(1_000)), None);
+        assert_eq!(
+            backpressure.overload_of_short_frames(Nanos(5_000), Seq(1_000)),
+            None,
+            "it has only just woken"
+        );
+        assert_eq!(backpressure.overload_of_short_frames(Nanos(5_300), Seq(1_000)), None);
+        assert_eq!(
+            backpressure.overload_of_short_frames(Nanos(5_500), Seq(1_000)),
+            Some(Overload::Leaderless)
+        );
     }
 
     #[derive(Clone, Copy, Debug)]
@@ -466,7 +497,7 @@ mod tests {
                     Report::None => {}
                 }
                 let wanted = Model(&steps[..=nth]).overload();
-                prop_assert_eq!(backpressure.overload(now, committed), wanted, "step {}", nth);
+                prop_assert_eq!(backpressure.overload_of_short_frames(now, committed), wanted, "step {}", nth);
             }
         }
     }

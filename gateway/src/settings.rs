@@ -2,7 +2,7 @@
 
 use crate::BackpressureLimits;
 use cluster::Role;
-use node::configuration::Divergence;
+use node::configuration::{Divergence, UncommittedLimit};
 use node::{Configuration, NodeEntry, SessionNames};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
@@ -88,13 +88,17 @@ impl GatewaySettings {
                 .collect(),
             // Events trail the commit index by at most the engine's ring size, and the commit index trails
             // the last frame by at most the uncommitted limit.
-            remembered: rings.engine + rings.uncommitted,
+            remembered: rings.engine + rings.uncommitted.deep,
             present: configuration.timing.present(),
             commit_gate: true,
             divergence: configuration.divergence,
             backpressure: BackpressureLimits {
                 engine_backlog: rings.engine,
-                uncommitted: rings.uncommitted,
+                // Keep the deep limit below the high watermark of the command window, so that a flood reaches it.
+                flood: UncommittedLimit {
+                    deep: rings.uncommitted.deep.min(rings.commands / 4 * 3).max(rings.uncommitted.shallow),
+                    ..rings.uncommitted
+                },
                 // Long enough that a normal failover causes no rejections.
                 leader_timeout: Nanos(2 * configuration.timing.failover.0),
                 report_validity: Nanos(2 * configuration.timing.present().0),

@@ -37,7 +37,7 @@ impl SealChain {
         if self.open.as_ref().is_none_or(|(segment, ..)| *segment != seen.segment) {
             let first = seen.header.first();
             let begun = SegmentHash { file: seen.file.into(), first, last: number, hash: Digest::default() };
-            let before = self.open.replace((seen.segment, begun, SegmentHasher::default()));
+            let before = self.open.replace((seen.segment, begun, SegmentHasher::new(seen.form)));
             self.completed_hashes.extend(before.map(|(_, completed_hashes, hasher)| SegmentHash {
                 hash: hasher.finish(),
                 ..completed_hashes

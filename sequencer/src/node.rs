@@ -299,7 +299,7 @@ impl<T: Transport> SequencerNode<T> {
         let committed = self.committed();
         tracing::info!(epoch = %grant.epoch, loggers = %grant.loggers, quorum = %grant.quorum.voters(), %committed, "granted an epoch; asking the loggers for their promises");
         self.subscribe_to_history(grant.epoch);
-        let adopted_log = AdoptedLog::new(committed, self.settings.max_uncommitted);
+        let adopted_log = AdoptedLog::new(committed, self.settings.max_uncommitted.deep);
         let tail = adopted_log.continued_with(std::mem::take(&mut self.recent_frames).after(committed.seq));
         let candidacy =
             Candidacy::new(grant, committed, self.settings.candidate_timeouts, now).with_tail(tail.last());
@@ -385,6 +385,8 @@ impl<T: Transport> SequencerNode<T> {
         while let Some((_, entry)) = self.following.poll_committed() {
             self.committed_state.apply(entry);
         }
+        self.ports.publication.release_below(self.following.committed().seq.next().0);
+        self.ports.publication.set_rules(self.committed_state.stream_state.cluster_rules());
         self.recent_frames.trim(self.following.committed().seq, self.following.last().seq);
         self.is_unproven &= !(self.leads() && self.following.commit_tracker().is_open());
     }
@@ -533,7 +535,7 @@ impl<T: Transport> SequencerNode<T> {
 
     fn receive_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let time = self.time(now);
-        let is_leaving = self.handover.is_some();
+        let (is_leaving, max_uncommitted) = (self.handover.is_some(), self.max_uncommitted());
         let Self { state, following, ports, settings, traffic, .. } = self;
         let mut work = 0;
         let mut mismatch = None;
@@ -552,7 +554,7 @@ impl<T: Transport> SequencerNode<T> {
                         // A scheduled command, such as a market open, is due. Queue incoming requests until
                         // that command has been sequenced, so that they cannot overtake it.
                         true => 0,
-                        false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
+                        false => max_uncommitted.saturating_sub(following.uncommitted_slots()),
                     };
                     let handled = leader.sequencer.handle_packet(now, instance, &packet, capacity, &mut |frame| {
                         publication.publish_frame(frame);
@@ -578,9 +580,14 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
-    /// How many more commands may be sequenced before the limit on uncommitted commands is reached.
+    /// The limit on uncommitted commands under the committed rules, in [slots](wire::slots).
+    fn max_uncommitted(&self) -> usize {
+        self.settings.max_uncommitted.under(self.committed_state.stream_state.cluster_rules())
+    }
+
+    /// How many more slots may be sequenced before the limit on uncommitted commands is reached.
     fn capacity(&self) -> usize {
-        self.settings.max_uncommitted.saturating_sub(self.following.uncommitted())
+        self.max_uncommitted().saturating_sub(self.following.uncommitted_slots())
     }
 
     /// Does the leader's work outside the fast path: sequences queued and self-originated commands, and asks

@@ -4,6 +4,7 @@ use crate::snapshot_schedule::SnapshotInterval;
 use bus::GapConfig;
 use cluster::Role;
 use cluster::candidacy::CandidateTimeouts;
+use node::configuration::UncommittedLimit;
 use node::{Configuration, NodeEntry, SessionNames};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -46,8 +47,8 @@ pub struct SequencerSettings {
     /// How long without a heartbeat before a gateway is declared silent, or a standby reports that it has no
     /// leader.
     pub silence_timeout: Nanos,
-    /// The maximum number of frames that may be sequenced but not yet committed.
-    pub max_uncommitted: usize,
+    /// The limit on the [slots](wire::slots) of the frames that are sequenced but not yet committed.
+    pub max_uncommitted: UncommittedLimit,
     /// The interval of snapshots.
     pub snapshots: SnapshotInterval,
     /// The timeouts of a candidate.

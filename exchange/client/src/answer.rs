@@ -11,7 +11,7 @@ use sbe::ledger::{HoldEnded, LedgerResult};
 use sbe::markets::{Markets, MarketsRequest, PhaseChange};
 use sbe::orders::{
     CancelOrder, DatedRequest, ExecutionReport, IdempotentMassCancel, MassCancel, MassCancelReport, NewOrder,
-    OpenOrdersRequest, OrderStatusRequest, ReplaceOrder, RequestRejected,
+    OpenOrdersRequest, OrderFill, OrderStatusRequest, OrderUpdate, ReplaceOrder, RequestRejected,
 };
 use sbe::quotes::{MassQuote, ProtectionNotice, QuoteProtection, QuoteReport};
 use sbe::session::{ReferenceData, ReferenceDataRequest, RejectCode};
@@ -137,6 +137,8 @@ pub enum Answer {
     Contracts(Contracts),
     /// The positions in contracts that were asked for.
     Positions(PositionsReport),
+    /// With [lean reports](crate::Config::lean_reports), the usual answer to a new order, cancel or replace.
+    Update(OrderUpdate),
 }
 
 /// The ledger's answer to an operation.
@@ -182,6 +184,10 @@ pub enum Report {
     ReduceOnly(ReduceOnlyNotice),
     /// A position in a contract was closed at the final price.
     Settlement(Settlement),
+    /// With [lean reports](crate::Config::lean_reports): an order was accepted, replaced or cancelled on request.
+    Update(OrderUpdate),
+    /// With [lean reports](crate::Config::lean_reports): an order has traded.
+    Fill(OrderFill),
 }
 
 /// Why a request has no answer from the exchange.

@@ -58,6 +58,10 @@ pub struct Config {
     /// Whether this client only looks, as a tool does that borrows another program's session. It gets no reports from
     /// before its logon, and the session's next client gets all that it has missed, those of this connection too.
     pub only_looks: bool,
+    /// Whether the usual reports about the session's own orders leave out what it has sent, and so take a third of the
+    /// bytes. They arrive as [`Answer::Update`], [`Report::Update`] and [`Report::Fill`]. All other reports stay full.
+    /// Gateways of release 0.6.0 do not know this option.
+    pub lean_reports: bool,
 }
 
 impl Config {
@@ -77,6 +81,7 @@ impl Config {
             max_pending: 65_536,
             follows_phases: false,
             only_looks: false,
+            lean_reports: false,
         }
     }
 }
@@ -226,8 +231,11 @@ impl<T> Session<T> {
         self.early.clear();
         let Config { comp_id, password, token, heartbeat_seconds, cancel_on_disconnect: cancel, .. } =
             &self.config;
+        let flag = |is_set, bit| if is_set { bit } else { 0 };
+        let flags = flag(self.config.only_looks, Logon::ONLY_LOOKS)
+            | flag(self.config.lean_reports, Logon::LEAN_REPORTS);
         let mut logon = Logon {
-            last_report: self.last_report | if self.config.only_looks { Logon::ONLY_LOOKS } else { 0 },
+            last_report: self.last_report | flags,
             heartbeat_seconds: *heartbeat_seconds,
             cancel_when: cancel.map(|(when, _)| when),
             cancel_after_ms: cancel.map_or(0, |(_, after)| after),
@@ -368,6 +376,11 @@ impl<T> Session<T> {
                 self.answer(&report.request_id, report.copy_of, || Answer::Order(report.clone()));
                 self.report(now, report.report, Report::Execution(report));
             }
+            GatewayMessage::OrderUpdate(report) => {
+                self.answer(&report.request_id, SessionId(0), || Answer::Update(report.clone()));
+                self.report(now, report.report, Report::Update(report));
+            }
+            GatewayMessage::OrderFill(report) => self.report(now, report.report, Report::Fill(report)),
             GatewayMessage::RequestRejected(report) => {
                 self.answer(&report.request_id, report.copy_of, || Answer::Rejected(report.clone()));
                 self.report(now, report.report, Report::Rejected(report));

@@ -123,7 +123,7 @@ fn check_founding(
     let founding = venue.founding().len();
     // The sequencer emits the first epoch's initial frames and all founding commands in one go, so they must
     // fit in the window of uncommitted frames.
-    if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
+    if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted.deep {
         let reason = format!(
             "initializing this exchange takes {founding} commands at once: uncommitted must be at least {}",
             founding + EPOCH_START_FRAMES

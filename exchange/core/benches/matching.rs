@@ -5,6 +5,8 @@
 
 #[path = "flow/all_features.rs"]
 mod all_features;
+#[path = "flow/customers.rs"]
+mod customers;
 mod flow;
 #[path = "flow/instructions.rs"]
 mod instructions;

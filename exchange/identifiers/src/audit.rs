@@ -3,7 +3,7 @@
 use crate::event::{Effect, IdEvent};
 use crate::ledger::Participants;
 use crate::{IdFile, IdLookup, IdOwner, IdReader};
-use hashbrown::HashSet;
+use std::collections::HashSet;
 use wire::{Outbound, SessionId};
 
 /// After the first `EVENTS_WITHOUT_SAMPLING` events, only one in this many is looked up. A file from another index

@@ -305,9 +305,11 @@ fn hash_name(seed: u64, name: &AccountName) -> u64 {
     hash(seed, 0, IntoBytes::as_bytes(name))
 }
 
+/// [Counted ids](ClOrdId::split_counter) get neighbouring buckets, two to each, and differ in their tags.
 #[inline]
 fn hash_id(seed: u64, participant: ParticipantId, id: &ClOrdId) -> u64 {
-    hash(seed, participant.0, IntoBytes::as_bytes(id))
+    let (stem, place) = id.split_counter();
+    hash(seed, participant.0, &stem.as_bytes()[..ClOrdId::MAX]).wrapping_add(place / 2) ^ place << 50
 }
 
 /// Hashes the 20 bytes of `text` together with `number`. Every output bit depends on the whole input.

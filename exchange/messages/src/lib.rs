@@ -27,6 +27,7 @@ pub mod batch;
 pub mod calendar;
 pub mod command;
 pub mod contracts;
+mod counted_ids;
 pub mod customers;
 pub mod event;
 pub mod extension;

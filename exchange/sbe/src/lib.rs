@@ -86,6 +86,8 @@ record::families! {
         session::Reject,
         session::ReferenceData,
         orders::ExecutionReport,
+        orders::OrderUpdate,
+        orders::OrderFill,
         orders::RequestRejected,
         orders::MassCancelReport,
         details::OrderDetails,

@@ -246,6 +246,60 @@ records! {
         request_id: Text,
     }
 
+    /// A lean report that a request for one order was executed: the order was accepted, replaced or cancelled. It
+    /// takes the place of an ExecutionReport, and leaves out what the client has sent.
+    OrderUpdate = 47 {
+        /// The number of the report in the session.
+        report: u64,
+        /// The number of the event in the log.
+        event: Outbound,
+        /// Nanoseconds since 1970.
+        transact_time: Nanos,
+        /// The exchange's number of the order.
+        order_id: OrderId,
+        /// The quantity that can still trade.
+        open_quantity: Qty,
+        /// Accepted, Replaced or Cancelled.
+        kind: ExecutionKind,
+        /// The state of the order.
+        status: OrderStatus,
+        /// The request has no further report. Not every request's last report says so.
+        last: bool,
+        /// The request that this report answers.
+        request_id: Text,
+    }
+
+    /// A lean report of a fill. It takes the place of an ExecutionReport, and leaves out the order's instructions
+    /// and totals.
+    OrderFill = 48 {
+        /// The number of the report in the session.
+        report: u64,
+        /// The number of the event in the log.
+        event: Outbound,
+        /// Nanoseconds since 1970.
+        transact_time: Nanos,
+        /// The exchange's number of the order.
+        order_id: OrderId,
+        /// The quantity that can still trade.
+        open_quantity: Qty,
+        /// The number of the trade.
+        trade_id: TradeId,
+        /// The price of the trade.
+        trade_price: Price,
+        /// The quantity of the trade.
+        trade_quantity: Qty,
+        /// The fee of the trade.
+        fee: Money,
+        /// The order's part in the fill.
+        liquidity: Liquidity,
+        /// The state of the order.
+        status: OrderStatus,
+        /// The request that has caused it has no further report. Not every request's last report says so.
+        last: bool,
+        /// The client order id that the order has now.
+        client_order_id: Text,
+    }
+
     /// The engine has rejected a request about orders.
     RequestRejected = 31 {
         /// The number of the report in the session.

@@ -23,6 +23,8 @@ enums! {
 impl Logon {
     /// The bit of `last_report` that marks a client that only looks.
     pub const ONLY_LOOKS: u64 = 1 << 63;
+    /// The bit of `last_report` that asks for lean reports.
+    pub const LEAN_REPORTS: u64 = 1 << 62;
 }
 
 records! {
@@ -32,6 +34,7 @@ records! {
         /// The last report that the client has. Later ones are sent again. With 0 the gateway continues where
         /// it, or another one, has stopped. With the highest bit set, the client only looks: missed reports are kept
         /// for the next logon, 0 continues from this Logon, and no report of this connection counts as delivered.
+        /// With the second highest bit set, OrderUpdate and OrderFill take the place of the usual ExecutionReports.
         last_report: u64,
         /// Seconds after which each side sends a Heartbeat if it has sent nothing else.
         heartbeat_seconds: u16,

@@ -35,7 +35,8 @@ fn with_max_in_flight(in_flight: u32) -> Harness {
 
 #[test]
 fn a_full_window_rejects_all_sessions_of_the_greedy_participant_and_no_other() {
-    let backpressure = BackpressureLimits { uncommitted: 100, ..BACKPRESSURE };
+    let backpressure =
+        BackpressureLimits { flood: node::configuration::UncommittedLimit::fixed(100), ..BACKPRESSURE };
     let mut harness = start(HarnessConfig { backpressure, ..HarnessConfig::default() });
     harness.network.hold = true;
     harness.set_flooded(true);

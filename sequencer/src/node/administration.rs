@@ -12,10 +12,10 @@ impl<T: Transport> SequencerNode<T> {
     /// with its scheduled time.
     pub(super) fn stamp_steps(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let (time, mut work) = (self.time(now), 0);
-        while let SequencerState::Leader(leader) = &mut self.state
-            && leader.sequencer.time_limit() <= time
+        while matches!(&self.state, SequencerState::Leader(leader) if leader.sequencer.time_limit() <= time)
+            && self.capacity() > 0
+            && let SequencerState::Leader(leader) = &mut self.state
             && leader.is_open_stamped
-            && self.following.uncommitted() < self.settings.max_uncommitted
         {
             let step = self.committed_state.agenda.poll_step(time);
             leader.sequencer.set_time_limit(self.committed_state.agenda.barrier());
@@ -28,7 +28,7 @@ impl<T: Transport> SequencerNode<T> {
     /// Sequences the commands that the application wants logged at no fixed time, such as configuration
     /// changes, as far as the limit on uncommitted frames allows.
     pub(super) fn stamp_agenda(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let (time, limit, mut work) = (self.time(now), self.settings.max_uncommitted, 0);
+        let (time, limit, mut work) = (self.time(now), self.max_uncommitted(), 0);
         while matches!(&self.state, SequencerState::Leader(leader) if leader.is_open_stamped)
             && let Some(commands) =
                 self.committed_state.agenda.poll_commands(time, self.following.uncommitted(), limit)

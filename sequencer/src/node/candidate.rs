@@ -184,7 +184,7 @@ impl<T: Transport> SequencerNode<T> {
                 }
                 Action::Restore(snapshot) => {
                     *following = restore(&snapshot, committed_state)?;
-                    *adopted_log = AdoptedLog::new(following.committed(), settings.max_uncommitted);
+                    *adopted_log = AdoptedLog::new(following.committed(), settings.max_uncommitted.deep);
                     *is_unproven = candidacy.grant().adopted == AdoptedHistory::MayLack;
                 }
                 Action::Apply(bytes) => {
@@ -248,7 +248,7 @@ impl<T: Transport> SequencerNode<T> {
         let Self { state: SequencerState::Candidate(candidate), ports, settings, .. } = self else { return };
         // Discard any frames fetched from a previously chosen logger, because the newly chosen logger's log
         // may have a different tail.
-        candidate.adopted_log = AdoptedLog::new(after, settings.max_uncommitted);
+        candidate.adopted_log = AdoptedLog::new(after, settings.max_uncommitted.deep);
         let progress = Progress::behind(after, upto, None);
         if is_first {
             ports.catch_up.follow(now, &progress);

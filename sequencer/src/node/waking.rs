@@ -16,7 +16,7 @@ impl<T: Transport> SequencerNode<T> {
     /// Whether acknowledgements should wake the leader's thread. They should if its epoch has not started to
     /// commit yet, if it has used more than half of its limit on uncommitted frames, or if it is handing over.
     pub(super) fn needs_acks(&self) -> bool {
-        let is_tight = self.following.uncommitted() > self.settings.max_uncommitted / 2;
+        let is_tight = self.following.uncommitted_slots() > self.max_uncommitted() / 2;
         self.leads() && (is_tight || self.handover.is_some() || !self.following.commit_tracker().is_open())
     }
 
@@ -58,7 +58,7 @@ impl<T: Transport> SequencerNode<T> {
                 // Set no timer for the next scheduled command while it cannot be sequenced, either because
                 // `EpochOpen` is still outstanding or because too many frames are uncommitted. An
                 // acknowledgement will wake the thread.
-                let has_capacity = self.following.uncommitted() < self.settings.max_uncommitted;
+                let has_capacity = self.capacity() > 0;
                 let step = (leader.is_open_stamped && has_capacity)
                     .then(|| self.clock_step.subtract_from(leader.sequencer.time_limit()));
                 let due =

@@ -148,6 +148,9 @@ impl<'a> SegmentWriter<'a> {
         self.place.download(self.folder, name, &directory.path().join(name))?;
         let expected = Expected { cluster: Some(self.header.cluster), stream: Some(self.header.stream) };
         let scanned = journal::scan(directory.path(), expected, 0, &mut |record| {
+            if record.offset == HEADER_LEN as u64 {
+                hasher = SegmentHasher::new(record.form);
+            }
             hasher.add(record.message);
             visit(record.position);
             ControlFlow::Continue(())

@@ -152,7 +152,8 @@ impl Offer {
         ensure!(last_event != Outbound(0), "it has no events yet");
         let (mut committed, mut allows_packing) = (Position::GENESIS, false);
         read_events(client.follow_events(last_event)?, last_event, last_event, &mut |event, bytes| {
-            (committed, allows_packing) = (event.cause(), journal::allows_packing(Stream::Events, bytes));
+            (committed, allows_packing) =
+                (event.cause(), journal::Form::allowed_by(Stream::Events, bytes).packs());
             Ok(())
         })?;
         let committed = snapshots

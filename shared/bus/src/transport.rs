@@ -94,7 +94,10 @@ pub trait Publication {
         None
     }
 
-    /// Marks the frames below this number as no longer needed. Requests for them are ignored.
+    /// Sends in the most compact form that all nodes can read once `rules` are active.
+    fn set_rules(&mut self, _rules: wire::Rules) {}
+
+    /// Marks the frames below this number as no longer needed; see [`crate::Retention`].
     fn release_below(&mut self, number: u64);
 
     /// Ends the session: end-of-session packets are sent periodically, and retransmit requests are still
@@ -177,6 +180,11 @@ pub trait Subscription {
 
     /// The number of frames that are known to exist but have not been delivered yet.
     fn lag(&self) -> u64;
+
+    /// Whether the subscription is so far behind that it drops the frames that are published now.
+    fn is_beyond_window(&self) -> bool {
+        false
+    }
 
     /// Frame `number`, if it has arrived and is waiting to be delivered.
     fn peek(&self, _number: u64) -> Option<&[u8]> {

@@ -10,6 +10,7 @@ use crate::commit::{CommitTracker, EpochInfo};
 use crate::message::LeaderHeartbeat;
 use crate::planted::{Fault, planted};
 use std::collections::VecDeque;
+use wire::slots::ExtraSlots;
 use wire::{Ack, Chain, Epoch, Frame, Position, Seq};
 
 /// The received stream does not continue the committed history of this node. Either the node has the data of
@@ -57,6 +58,8 @@ pub struct CommittedStream<T> {
     committed: Position,
     pending: VecDeque<(Position, T)>,
     recent_chains: RecentChains,
+    /// The long frames among the uncommitted ones and those in `recent_chains`.
+    extra_slots: ExtraSlots,
     /// The voters and opening frame of the epoch that this follower joined midway, if it did.
     epoch_info: Option<EpochInfo>,
 }
@@ -72,6 +75,7 @@ impl<T> CommittedStream<T> {
             committed,
             pending: VecDeque::new(),
             recent_chains,
+            extra_slots: ExtraSlots::default(),
             epoch_info: None,
         }
     }
@@ -112,6 +116,7 @@ impl<T> CommittedStream<T> {
             self.last()
         );
         self.recent_chains.truncate_after(self.last().seq);
+        self.extra_slots.add(self.last().seq.next().0, 0);
         Some(self.last().seq.next())
     }
 
@@ -157,6 +162,7 @@ impl<T> CommittedStream<T> {
         }
         self.tracker.handle_frame(frame);
         self.recent_chains.push(frame.position());
+        self.extra_slots.add(frame.position().seq.0, frame.header().extra_slots());
         Ok(())
     }
 
@@ -189,6 +195,7 @@ impl<T> CommittedStream<T> {
         }
         let (position, item) = self.pending.pop_front()?;
         self.committed = position;
+        self.extra_slots.discard_upto(position.seq.0.saturating_sub(self.recent_chains.limit as u64));
         Some((position, item))
     }
 
@@ -209,6 +216,18 @@ impl<T> CommittedStream<T> {
     pub fn uncommitted(&self) -> usize {
         // The cast is lossless, because the count is bounded by what fits in memory.
         self.last().seq.0.saturating_sub(self.committed.seq.0) as usize
+    }
+
+    /// The [slots](wire::slots) that the buffered uncommitted frames use.
+    #[must_use]
+    pub fn uncommitted_slots(&self) -> usize {
+        self.uncommitted() + self.extra_slots.after(self.committed.seq.0) as usize
+    }
+
+    /// The long frames among the uncommitted and the remembered commands.
+    #[must_use]
+    pub fn extra_slots(&self) -> &ExtraSlots {
+        &self.extra_slots
     }
 
     /// The state of the commit rule.

@@ -12,7 +12,7 @@ use wire::{ClusterCommandKind, Event, Frame, FrameError, Rules};
 /// The version of the cluster's own behaviour (digests, datagram format, authentication) with which a custom
 /// service starts a new log. The exchange does not use this constant, because its rules version governs both
 /// the application and the cluster. Level N means the cluster behaviour of the exchange's rules version N.
-pub const LEVEL: u8 = 10;
+pub const LEVEL: u8 = 11;
 
 /// The first [revision](REVISION) whose activation also raises the [level](LEVEL) of an existing log.
 pub const RAISES_LEVEL_SINCE: u8 = 2;
@@ -21,7 +21,7 @@ pub const RAISES_LEVEL_SINCE: u8 = 2;
 /// revision. A library change that alters the outcome of commands gets a new revision, and takes effect only
 /// when a command in the log activates it, independently of the service's own version. Release 0.3.0 has
 /// revision 0.
-pub const REVISION: u8 = 3;
+pub const REVISION: u8 = 4;
 
 /// The oldest [revision](REVISION) under which a service's clients are served. Its [level](LEVEL) is [`Rules::FLOOR`].
 pub const FLOOR_REVISION: u8 = 3;

@@ -2,7 +2,7 @@
 //!
 //! Once a command has a number, the gateway keeps it and retransmits it until it commits. Excess load must
 //! therefore be rejected before numbering. The numbered but uncommitted commands form the *command window*,
-//! whose size is bounded.
+//! whose size is bounded, in commands and [in bytes](wire::slots).
 //!
 //! That bound only limits memory: [`FairWindow`] decides whose requests are admitted. From when the command
 //! window is 90% full until it drops below 70%, only members below their share are. The last 5% are reserved for
@@ -14,6 +14,7 @@ use cluster::status::Overload;
 use std::fmt;
 use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
+use wire::slots::{ExtraSlots, extra_slots};
 use wire::{AttachmentBuffer, CommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
 
 /// One in this many places of the command window is reserved; see the module's documentation.
@@ -66,6 +67,9 @@ pub struct Admission {
     /// The number of the last committed command.
     committed: u64,
     in_flight: WatermarkGauge,
+    /// The long commands in flight. `extra_in_flight` is the sum of their extra slots.
+    long: ExtraSlots,
+    extra_in_flight: u64,
     /// The reason why the cluster is overloaded, if it is.
     exchange: Option<Overload>,
 }
@@ -79,6 +83,8 @@ impl Admission {
             numbered: 0,
             committed: 0,
             in_flight: WatermarkGauge::new(limit),
+            long: ExtraSlots::default(),
+            extra_in_flight: 0,
             exchange: None,
         }
     }
@@ -101,7 +107,7 @@ impl Admission {
     #[must_use]
     #[inline]
     pub fn is_in_reserve(&self) -> bool {
-        self.limit() - self.in_flight() <= self.limit() / RESERVE_DIVISOR
+        self.limit().saturating_sub(self.used_slots()) <= self.limit() / RESERVE_DIVISOR
     }
 
     /// Whether a member's request is within its share, and the command window has capacity for it.
@@ -153,8 +159,21 @@ impl Admission {
     pub fn next_number(&mut self) -> u64 {
         assert!(self.in_flight() < self.limit(), "a command was numbered though nothing could be accepted");
         self.numbered += 1;
-        self.in_flight.update(self.in_flight());
+        self.in_flight.update(self.used_slots());
         self.numbered
+    }
+
+    /// Records that the last numbered command has `len` bytes, which may take more than one slot.
+    fn handle_length(&mut self, len: usize) {
+        let extra = extra_slots(len, 1);
+        self.long.add(self.numbered, extra);
+        self.extra_in_flight += extra;
+        self.in_flight.update(self.used_slots());
+    }
+
+    #[inline]
+    fn used_slots(&self) -> u64 {
+        self.in_flight() + self.extra_in_flight
     }
 
     /// Records that the commands up to `number` have committed.
@@ -166,7 +185,11 @@ impl Admission {
             self.numbered
         );
         self.committed = self.committed.max(number);
-        self.in_flight.update(self.in_flight());
+        if self.extra_in_flight > 0 {
+            self.long.discard_upto(self.committed);
+            self.extra_in_flight = self.long.after(self.committed);
+        }
+        self.in_flight.update(self.used_slots());
     }
 
     /// The last command number assigned.
@@ -305,6 +328,7 @@ impl CommandSender {
         self.long_frame.extend_from_slice(&buffer[..length]);
         frame::attach(&mut self.long_frame, self.attached.get());
         self.attached.clear();
+        self.admission.handle_length(self.long_frame.len());
         out(SessionOutput::Command(&self.long_frame));
     }
 

@@ -17,6 +17,9 @@ use wire::Nanos;
 /// The delay never limits the window to fewer requests than this. A smaller window would lower the throughput,
 /// because the loggers sync many commands at once.
 pub const MIN_WINDOW: u32 = 256;
+/// The limit on unanswered requests once a flood has filled the deep window. Clients that wait for their answers never
+/// fill it, so this is an overload, in which a longer queue would only delay the members that send little.
+const OVERLOAD_WINDOW: u64 = 4_096;
 /// The target delay is this fraction of the patience (see [`Progress::patience`]): 31 ms by default.
 const TARGET_DIVISOR: u64 = 32;
 /// A queue counts as standing while its delay exceeds this fraction of the patience: 250 ms by default. That
@@ -99,6 +102,8 @@ pub struct FairWindow {
     delay_limit: Option<(u64, Nanos)>,
     competing_until: Nanos,
     flood_limit: Option<u64>,
+    /// Until when the flood limit is lowered to `OVERLOAD_WINDOW`.
+    overloaded_until: Nanos,
     limiting_until: Nanos,
 }
 
@@ -119,9 +124,18 @@ impl FairWindow {
         if self.members.len() > 1 {
             self.competing_until = self.clock.saturating_add(Nanos(COMPETITION_FACTOR * self.patience.0));
         }
-        if self.reached_limit().is_some() {
+        if let Some(limit) = self.reached_limit() {
             self.limiting_until = self.clock.saturating_add(self.patience);
+            if self.current_flood_limit() == Some(limit) {
+                self.overloaded_until = self.limiting_until;
+            }
         }
+    }
+
+    #[inline]
+    fn current_flood_limit(&self) -> Option<u64> {
+        let is_overloaded = self.clock < self.overloaded_until;
+        self.flood_limit.map(|limit| if is_overloaded { limit.min(OVERLOAD_WINDOW) } else { limit })
     }
 
     /// Removes the answered requests, and adapts the limit to the delay. Call it in every duty cycle, after the
@@ -204,7 +218,7 @@ impl FairWindow {
         let by_delay = self.delay_limit.filter(|_| self.clock < self.competing_until).map(|(limit, _)| limit);
         by_delay
             .into_iter()
-            .chain(self.flood_limit)
+            .chain(self.current_flood_limit())
             .min()
             .filter(|limit| self.requests.len() as u64 >= *limit)
     }

@@ -232,7 +232,7 @@ pub enum HeaderFault {
     #[error("the header's checksum is wrong")]
     Corrupt,
     /// A format that this build does not read.
-    #[error("the format version is {found}, this build reads 1: use the build that wrote it")]
+    #[error("the format version is {found}, this build reads 1 to 3: use the build that wrote it")]
     Version {
         /// The version in the header.
         found: u16,

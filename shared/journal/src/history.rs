@@ -279,7 +279,7 @@ impl SegmentCursor {
     }
 
     fn advance(&mut self, piece: &mut Piece, upto: u64, pass: Pass) -> Result<bool, JournalError> {
-        let unpacks = pass == Pass::Read && self.segment.form == Form::Packed;
+        let unpacks = pass == Pass::Read && self.segment.form.packs();
         let filled = self.fill(&mut piece.stored[..piece.read_len])?;
         let (mut end, mut buffer) = (0, Vec::new());
         piece.unpacked.clear();

@@ -33,6 +33,8 @@ pub struct ScannedRecord<'a> {
     pub message: &'a [u8],
     /// Header of the segment.
     pub header: &'a Header,
+    /// How the segment stores and hashes its messages.
+    pub form: crate::Form,
     /// Index of the segment in this scan, from 0.
     pub segment: usize,
     /// Number of segments in this scan.
@@ -285,6 +287,7 @@ fn walk(
                 index.push(offset, numbers);
                 so_far.last = position;
                 so_far.records += numbers;
+                let form = reader.form;
                 let message = reader.message(offset)?;
                 let SegmentPlace { segment, segments, .. } = place;
                 flow = visit(ScannedRecord {
@@ -293,6 +296,7 @@ fn walk(
                     position,
                     message,
                     header: &header,
+                    form,
                     segment,
                     segments,
                 });

@@ -57,7 +57,13 @@ impl SegmentScrub {
         };
         reader.bypass_cache(Self::STEP_LEN)?;
         let upto = files::firsts(dir)?.range(first + 1..).next().map_or(synced, |next| synced.min(next - 1));
-        Ok(Some(Self { last: reader.header.before, reader, seal, upto, hasher: SegmentHasher::default() }))
+        Ok(Some(Self {
+            last: reader.header.before,
+            hasher: SegmentHasher::new(reader.form),
+            reader,
+            seal,
+            upto,
+        }))
     }
 
     /// Checks about [`SegmentScrub::STEP_LEN`] bytes. Returns false at the end of the segment.

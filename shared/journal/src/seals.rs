@@ -3,6 +3,7 @@
 //! recomputed.
 
 use crate::error::{JournalError, RecordFault, io_at};
+use crate::header::Form;
 use crate::segment::{RecordCheck, SegmentReader};
 use std::fmt;
 use std::fs::File;
@@ -58,7 +59,7 @@ pub struct Seal {
     pub first: u64,
     /// The sequence number of the segment's last record.
     pub last: u64,
-    /// The BLAKE3 hash of the segment's messages, concatenated without padding.
+    /// The BLAKE3 hash of the segment, as [`SegmentHasher`] computes it.
     pub hash: Digest,
     /// BLAKE3 of the previous chain (zeros for the first seal), `first` and `last` as little-endian u64, and
     /// `hash`.
@@ -99,27 +100,56 @@ impl Seal {
     }
 }
 
-/// Hashes the messages of one segment.
+/// Hashes one segment: its padded records if its form is [`Form::SealedPacked`], and otherwise its unpacked messages
+/// without padding.
 #[derive(Debug)]
 pub struct SegmentHasher {
+    form: Form,
     hasher: blake3::Hasher,
     piece: Vec<u8>,
+    record: Vec<u8>,
 }
 
 impl Default for SegmentHasher {
     fn default() -> Self {
-        Self { hasher: blake3::Hasher::new(), piece: Vec::with_capacity(HASH_PIECE_LEN) }
+        Self::new(Form::Plain)
     }
 }
 
 impl SegmentHasher {
+    /// Begins a segment of this form.
+    #[must_use]
+    pub fn new(form: Form) -> Self {
+        Self {
+            form,
+            hasher: blake3::Hasher::new(),
+            piece: Vec::with_capacity(HASH_PIECE_LEN),
+            record: Vec::new(),
+        }
+    }
+
     /// Adds the next message.
     pub fn add(&mut self, message: &[u8]) {
-        let mut rest = message;
+        if self.form != Form::SealedPacked {
+            return self.add_bytes(message);
+        }
+        let mut record = std::mem::take(&mut self.record);
+        record.clear();
+        self.form.add_record(message, None, &mut record);
+        self.add_bytes(&record);
+        self.record = record;
+    }
+
+    /// Adds bytes that are in the hashed form already.
+    pub(crate) fn add_bytes(&mut self, mut rest: &[u8]) {
         while let Some((fits, beyond)) = rest.split_at_checked(HASH_PIECE_LEN - self.piece.len()) {
-            self.piece.extend_from_slice(fits);
-            self.hasher.update(&self.piece);
-            self.piece.clear();
+            if self.piece.is_empty() {
+                self.hasher.update(fits);
+            } else {
+                self.piece.extend_from_slice(fits);
+                self.hasher.update(&self.piece);
+                self.piece.clear();
+            }
             rest = beyond;
         }
         self.piece.extend_from_slice(rest);
@@ -158,7 +188,7 @@ impl SegmentHashing {
             return Err(damaged(path, 0, first, RecordFault::EmptyHeader));
         };
         let last = reader.header.before;
-        Ok(Self { reader, first, last, hasher: SegmentHasher::default() })
+        Ok(Self { hasher: SegmentHasher::new(reader.form), reader, first, last })
     }
 
     /// The number of the segment's first record.

@@ -57,6 +57,19 @@ impl MemoryKeeper {
         if pid < 0 { Err(error) } else { Ok(Self { pid: Some(pid), _pipe: writer, _stack: stack }) }
     }
 
+    /// Lets every other thread of the machine preempt the keeper. Freeing the memory otherwise holds a core for
+    /// milliseconds at a time, just when the nodes that take over need it.
+    ///
+    /// # Errors
+    /// The kernel refuses the scheduling policy.
+    pub fn yield_to_others(&self) -> io::Result<()> {
+        let Some(pid) = self.pid else { return Ok(()) };
+        // SAFETY: the parameters are plain data, for which zeros are valid, and the call only reads them. The keeper has
+        // not been reaped, so the id is still its own.
+        let result = unsafe { libc::sched_setscheduler(pid, libc::SCHED_IDLE, &std::mem::zeroed()) };
+        if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    }
+
     /// Whether the keeper has been killed. If so, this reaps it.
     pub fn has_ended(&mut self) -> bool {
         // SAFETY: the call writes to no memory. Only this value reaps the keeper, so the id is still its own.
@@ -120,6 +133,14 @@ mod tests {
         assert!(Path::new(&process).exists());
         drop(keeper);
         assert!(!Path::new(&process).exists());
+    }
+
+    #[test]
+    fn a_keeper_that_yields_has_the_idle_policy() {
+        let keeper = MemoryKeeper::start().unwrap();
+        keeper.yield_to_others().unwrap();
+        // SAFETY: the call only reads the policy of a process.
+        assert_eq!(unsafe { libc::sched_getscheduler(keeper.pid.unwrap()) }, libc::SCHED_IDLE);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::{Configuration, ControlGroup, NodeEntry, health};
 use bus::gap::DEFAULT_MAX_REQUEST;
 use bus::{
     Bundling, BusError, DatagramForm, DatagramSocket, Faults, GapConfig, GroupTransport,
-    MulticastPublication, MulticastSubscription, Publication, PublicationConfig, PublisherConfig,
+    MulticastPublication, MulticastSubscription, Publication, PublicationConfig, PublisherConfig, Retention,
     SendOutcome, Session, Socket, SocketOptions, StreamKind,
 };
 use cluster::{GatewayInstance, Role};
@@ -68,11 +68,6 @@ pub struct SessionNames {
     /// The cluster's tag, validated.
     pub tag: [u8; 3],
 }
-
-/// The average bytes per event that an engine budgets for its retransmission buffer. If events are larger on
-/// average, the buffer holds fewer than the configured `rings.events`. That is the case with compact events,
-/// which pack several transfers into one event.
-const MEAN_EVENT_BYTES: usize = 1 << 10;
 
 impl SessionNames {
     /// The MoldUDP64 session of a stream in an epoch. Epoch 0 is never granted and means "no session yet".
@@ -184,14 +179,7 @@ impl Configuration {
             options: self.socket_options(node),
             publisher: PublisherConfig {
                 ring,
-                // Cap the buffer's bytes only for events, which the loggers' journals can also supply.
-                // Commands must be retained until they commit.
-                max_long_bytes: if stream == StreamKind::Events {
-                    ring * MEAN_EVENT_BYTES
-                } else {
-                    usize::MAX
-                },
-                keeps_bursts: stream == StreamKind::Events,
+                retention: Retention::between_nodes(stream),
                 form: DatagramForm::between_nodes(stream),
                 max_datagram: self.network.max_datagram,
                 heartbeat_ns: self.timing.heartbeat.0,

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use wire::{ClusterAttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
+use wire::{ClusterAttachmentKind, Event, FrameError, Nanos, NodeId, Outbound};
 use zerocopy::IntoBytes;
 
 /// The interval between heartbeats to followers, the clients that subscribe to publications.
@@ -502,8 +502,7 @@ impl Frontend for ServiceFrontend {
             sessions: self.connections.len(),
             unanswered: self.unanswered.len(),
             last_event: self.last_event,
-            // Older revisions do not announce themselves. The oldest has the level of rules 7.
-            cluster_rules: if self.announced_revision.serves_clients() { Rules::FLOOR } else { Rules(7) },
+            cluster_rules: self.announced_revision.cluster_rules(),
             shed: &self.shed,
         }
     }

@@ -13,6 +13,16 @@ impl Revision {
         self.0 >= cluster::schema::FLOOR_REVISION
     }
 
+    /// The [level](cluster::schema::LEVEL) that comes with this revision. Those before 3 do not announce themselves to
+    /// gateways, which then assume the oldest level.
+    pub(crate) fn cluster_rules(self) -> wire::Rules {
+        wire::Rules(match self.0 {
+            ..3 => 7,
+            3 => 10,
+            4.. => 11,
+        })
+    }
+
     /// Whether sessions belong to callers, and the service can publish to one caller.
     pub(crate) fn has_callers(self) -> bool {
         self.0 >= 1

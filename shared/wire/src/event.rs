@@ -72,6 +72,8 @@ const CONTINUED: u8 = 2;
 /// Flag in `reserved[0]`: journals store this event without its engine's name and term. Every engine sets it on
 /// the same events, so all journals store the same bytes without having to know the active rules.
 const STORED_UNNAMED: u8 = 4;
+/// Flag in `reserved[0]`: a segment that begins with or after this event is sealed in its packed form.
+const SEALED_PACKED: u8 = 8;
 
 impl EventHeader {
     /// Whether this is the command's last event for the session that sent the command. Engines from earlier
@@ -93,6 +95,14 @@ impl EventHeader {
     #[must_use]
     pub fn is_stored_unnamed(&self) -> bool {
         self.reserved[0] & STORED_UNNAMED != 0
+    }
+
+    /// Whether a journal seals the packed records of the segments that it begins from this event on. Since rules
+    /// version 11.
+    #[inline]
+    #[must_use]
+    pub fn is_sealed_packed(&self) -> bool {
+        self.reserved[0] & SEALED_PACKED != 0
     }
 
     /// Whether the event names no engine, because it comes from a journal or from a replay of the log.
@@ -384,15 +394,18 @@ pub fn mark_continued(bytes: &mut [u8]) {
     header.reserved[0] |= CONTINUED;
 }
 
-/// Flags an event as one that journals store [without its engine](EventHeader::is_stored_unnamed). Call
+/// Flags an event with the way in which journals store it under `rules`: [without its
+/// engine](EventHeader::is_stored_unnamed), and [sealed in its packed form](EventHeader::is_sealed_packed). Call
 /// [`set_publisher`] afterwards to write the checksum.
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
 #[inline]
-pub fn mark_stored_unnamed(bytes: &mut [u8]) {
+pub fn mark_storage(bytes: &mut [u8], rules: crate::Rules) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
-    header.reserved[0] |= STORED_UNNAMED;
+    let flag = |applies, flag| if applies { flag } else { 0 };
+    header.reserved[0] |=
+        flag(rules.has_local_events(), STORED_UNNAMED) | flag(rules.seals_packed_records(), SEALED_PACKED);
 }
 
 /// The engine that publishes an event.

@@ -50,4 +50,10 @@ behaviours! {
     has_local_events since 10;
     /// The supervisors reserve the next epoch for a standby, with a record that earlier releases cannot read.
     reserves_epochs since 10;
+    /// By default, as many commands may be uncommitted as the longer rings of this release hold.
+    has_deep_window since 11;
+    /// A message that needs several datagrams is packed before it is fragmented.
+    packs_fragments since 11;
+    /// The seal of a new segment hashes its packed records, and not the unpacked messages.
+    seals_packed_records since 11;
 }

@@ -72,11 +72,13 @@ macro_rules! fixed_text {
                 if text.len() > $len {
                     return Err(TextError::TooLong { have: text.len(), max: $len });
                 }
-                if !text.iter().all(|b| (b' '..=b'~').contains(b)) {
-                    return Err(TextError::NotPrintable);
-                }
                 let mut field = [0; $len];
                 field[..text.len()].copy_from_slice(text);
+                // Counting over the whole field needs no branch for each byte. The padding is not printable.
+                let printable: u16 = field.iter().map(|b| u16::from((b' '..=b'~').contains(b))).sum();
+                if usize::from(printable) != text.len() {
+                    return Err(TextError::NotPrintable);
+                }
                 Ok(Self(field))
             }
 

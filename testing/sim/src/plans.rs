@@ -6,6 +6,7 @@ use cluster::{AdminCommand, Schema};
 use exchange_config::ExchangeConfiguration as _;
 use node::Configuration;
 use node::configuration::Durability;
+use node::configuration::UncommittedLimit;
 use simulator::faults::{InjectedFault, PlannedFault};
 use simulator::plan::{Lookups, Plan, Subject, configuration_text};
 use simulator::random::Random;
@@ -159,7 +160,7 @@ pub fn with_makers(seed: u64) -> Plan {
 #[must_use]
 pub fn with_floods(seed: u64) -> Plan {
     let mut plan = Plan { has_floods: true, ..with_maker_rates(seed, &[50_000]) };
-    plan.configuration.rings.uncommitted = 64;
+    plan.configuration.rings.uncommitted = UncommittedLimit::fixed(64);
     // The short rings leave cancels little room to wait for a record. With the long one, only the flood causes rejections.
     plan.configuration.rings.commands = [64, 128, 1_024][seed as usize / 3 % 3];
     plan
@@ -177,7 +178,8 @@ pub fn with_greedy_member(seed: u64) -> Plan {
     let mut plan = Plan::with_text(EXCHANGE, seed, |_| text);
     // The log takes at most 64 commands for each sync of 40 ms, which is 1,600 a second.
     plan.disks.sync = Nanos::from_millis(40);
-    (plan.configuration.rings.uncommitted, plan.configuration.rings.commands) = (64, 1_024);
+    (plan.configuration.rings.uncommitted, plan.configuration.rings.commands) =
+        (UncommittedLimit::fixed(64), 1_024);
     // The slow disks must cause no failover, and lost messages no delay beyond the checked limits.
     plan.configuration.timing.failover = Nanos::from_millis(200);
     (plan.raft.loss, plan.quality.loss) = (0, plan.quality.loss.min(5));

@@ -193,7 +193,7 @@ impl HostNetwork<'_> {
         let session = self.configuration.session_names().of(stream, Epoch(0));
         let publisher = Publisher::new(&PublisherConfig {
             ring,
-            keeps_bursts: stream == StreamKind::Events,
+            retention: bus::Retention::between_nodes(stream),
             form: DatagramForm::between_nodes(stream),
             max_datagram: self.configuration.network.max_datagram,
             heartbeat_ns: self.configuration.timing.heartbeat.0,

@@ -94,7 +94,7 @@ impl<W: Workload> Process<W> {
                 };
                 Self::Engine(Box::new(EngineNode::new(
                     EngineSettings {
-                        remembered_digests: REMEMBERED_DIGESTS.max(4 * rings.uncommitted),
+                        remembered_digests: REMEMBERED_DIGESTS.max(4 * rings.uncommitted.deep),
                         ..EngineSettings::of(configuration, entry, token, W::config(configuration))
                     },
                     ports,

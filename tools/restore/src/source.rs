@@ -254,7 +254,7 @@ pub(super) fn read(
         let (first, number) = (record.header.first(), record.position.seq.0);
         before.get_or_insert(record.header.before);
         if record.offset == HEADER_LEN as u64 {
-            hasher = SegmentHasher::default();
+            hasher = SegmentHasher::new(record.form);
         }
         hasher.add(record.message);
         if let Ok(at) = seals.binary_search_by_key(&first, |seal| seal.first)

@@ -192,7 +192,7 @@ fn one_entry_with_a_count_defines_many_sessions_with_the_same_limits() {
 fn missing_keys_have_the_documented_defaults() {
     let cluster = parse(&default_text()).unwrap();
     assert_eq!(cluster.log.durability, Durability::Synced);
-    assert_eq!((cluster.rings.uncommitted, cluster.rings.reorder), (4_096, 8_192));
+    assert_eq!((cluster.rings.uncommitted.deep, cluster.rings.reorder), (32_768, 65_536));
     let millis = |ns: wire::Nanos| ns.0 / 1_000_000;
     let timing = cluster.timing;
     assert_eq!([timing.lead, timing.failover, timing.grant, timing.election].map(millis), [5, 250, 50, 500]);
@@ -396,6 +396,27 @@ fn every_stream_needs_a_group_of_its_own() {
 }
 
 #[test]
+fn omitted_rings_adapt_to_the_given_ones_and_the_deep_window_waits_for_rules_11() {
+    let cases = [
+        ("", [65_536, 131_072, 65_536, 65_536, 4_096, 32_768]),
+        ("reorder = 8192", [65_536, 131_072, 65_536, 8_192, 4_096, 4_096]),
+        ("events = 1024", [65_536, 1_024, 65_536, 1_024, 512, 512]),
+        ("engine = 32768", [65_536, 131_072, 32_768, 65_536, 4_096, 16_384]),
+        ("reorder = 262144", [262_144, 262_144, 65_536, 262_144, 4_096, 32_768]),
+        ("uncommitted = 100000", [131_072, 131_072, 131_072, 131_072, 100_000, 100_000]),
+    ];
+    for (given, expected) in cases {
+        let rings = with(&format!("[rings]\n{given}\n")).unwrap().rings;
+        let [before, since] = [10, 11].map(|rules| rings.uncommitted.under(wire::Rules(rules)));
+        assert_eq!(
+            [rings.sequenced, rings.events, rings.engine, rings.reorder, before, since],
+            expected,
+            "{given}"
+        );
+    }
+}
+
+#[test]
 fn every_ring_of_frames_or_events_must_hold_more_than_the_uncommitted_frames() {
     for ring in ["sequenced", "events", "engine", "reorder"] {
         let error = with(&format!("[rings]\nuncommitted = 4096\n{ring} = 4096\n")).unwrap_err();
@@ -403,8 +424,6 @@ fn every_ring_of_frames_or_events_must_hold_more_than_the_uncommitted_frames() {
         let expected = format!("line {line}: ring \"{ring}\" (4096) must be longer than the 4096 frames");
         assert!(error.contains(&expected), "expected {expected:?} in: {error}");
     }
-    let error = with("[rings]\nuncommitted = 8192\n").unwrap_err();
-    assert!(error.contains("ring \"reorder\" (8192) must be longer than the 8192 frames"), "{error}");
     let error = with("[rings]\nuncommitted = 0\n").unwrap_err();
     assert!(error.contains("uncommitted must be between 1 and 1048576, not 0"), "{error}");
     assert!(with("[rings]\nuncommitted = 4095\nreorder = 4096\ncommands = 64\n").is_ok());

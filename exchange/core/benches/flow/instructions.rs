@@ -1,5 +1,6 @@
 //! Instructions for each command, counted by callgrind. They are the same on a busy machine and on a quiet one.
 
+use crate::customers::{self, Retail};
 use crate::flow::{Flow, FlowCommand};
 use crate::scenarios::{ALL_FEATURES, Scenario, mix, take};
 use exchange::Limits;
@@ -14,7 +15,7 @@ const COUNTED: usize = 20_000;
 const SWEEPS: usize = COUNTED / 10;
 
 /// What is counted, and its goal.
-const COUNTS: [(&str, Option<u64>); 8] = [
+const COUNTS: [(&str, Option<u64>); 12] = [
     ("new order", Some(1_200)),
     ("cancel", Some(950)),
     ("fill", Some(850)),
@@ -23,6 +24,10 @@ const COUNTS: [(&str, Option<u64>); 8] = [
     (ALL_FEATURES, None),
     ("matching thread", Some(2_000)),
     ("thread that forgets ids", None),
+    (customers::FLOWS[0].0, None),
+    (customers::FLOWS[1].0, None),
+    (customers::FLOWS[2].0, None),
+    (customers::FLOWS[3].0, None),
 ];
 
 /// Callgrind counts only within this function.
@@ -51,9 +56,15 @@ pub(crate) fn execute(name: &str) {
         }
         _ => (mix(&mut flow, BEFORE), mix(&mut flow, COUNTED)),
     };
-    let scenario = Scenario { name, instruments: 1, before, measured, limits: Some(limits) };
+    let mut scenario = Scenario { name, instruments: 1, before, measured, limits: Some(limits) };
     let mut divisor = scenario.measured.len() as u64;
-    if name.contains("thread") {
+    if let Some((_, has_customers, has_contract)) = customers::FLOWS.into_iter().find(|flow| flow.0 == name) {
+        let mut retail = Retail::new(limits, has_customers, has_contract);
+        retail.adapt(&mut scenario.before);
+        retail.adapt(&mut scenario.measured);
+        retail.apply_all(&scenario.before, true);
+        counted_work(&mut || retail.apply_all(&scenario.measured, false));
+    } else if name.contains("thread") {
         let mut thread = scenario.thread(Checks::Funds);
         thread.fill_ring(&scenario.measured);
         counted_work(&mut || thread.drain_ring());

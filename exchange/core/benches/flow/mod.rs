@@ -138,14 +138,7 @@ pub fn set_up(instruments: u32, checks: Checks, to: &mut impl CommandReceiver) {
         to.receive(&DefineParticipant { participant, reserved: [0; 4], name });
         to.receive(&DefineAccount { account, participant });
         to.receive(&AssignSession { session, participant });
-        let reset = ResetSeqNums::No;
-        to.receive(&SessionLogon {
-            session,
-            client_seq: 1,
-            reset,
-            numbers: SequenceNumberRequest::Unasked,
-            cancel: Default::default(),
-        });
+        to.receive(&logon(session));
         let (direction, amount) = (Transfer::Deposit, Money(1 << 80));
         to.receive(&MoveMoney { account, currency: usd, direction, reserved: 0, amount, act });
         if checks != Checks::None {
@@ -163,6 +156,12 @@ pub fn set_up(instruments: u32, checks: Checks, to: &mut impl CommandReceiver) {
             }
         }
     }
+}
+
+/// A session's first logon.
+pub fn logon(session: SessionId) -> SessionLogon {
+    let (reset, numbers) = (ResetSeqNums::No, SequenceNumberRequest::Unasked);
+    SessionLogon { session, client_seq: 1, reset, numbers, cancel: Default::default() }
 }
 
 /// Risk limits that are all checked, and never reached.

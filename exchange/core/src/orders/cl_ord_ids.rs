@@ -158,20 +158,15 @@ impl ClOrdIdKey {
     }
 }
 
-/// Hashes a session's ClOrdID.
-///
-/// Clients usually generate ClOrdIDs from a counter, so consecutive ones mostly differ only in the last
-/// character. Such ClOrdIDs hash to the same or neighbouring buckets, so the next lookup usually hits the
-/// cache.
+/// Hashes a session's ClOrdID. [Counted ClOrdIDs](ClOrdId::split_counter) hash to the same or neighbouring buckets, so the
+/// next lookup usually hits the cache.
 #[inline(always)]
 fn hash(seed: u64, session: SessionId, cl_ord_id: &ClOrdId) -> u64 {
-    let (stem, last) = split_last(cl_ord_id);
+    let (stem, place) = cl_ord_id.split_counter();
     let seed = seed ^ u64::from(session.0);
     let hash = fold(fold(stem[0] ^ seed, stem[1] ^ ODD) ^ stem[2], seed ^ ODD.rotate_left(32));
-    // The low bits select the bucket, and the high bits distinguish entries within it. At most eight values
-    // of the last character share a bucket, whatever the alphabet. Adding 3 puts the digits 0 to 4 in one
-    // bucket and 5 to 9 in the next.
-    hash.wrapping_add(last.wrapping_add(3) >> 3) ^ last << 57
+    // The low bits select the bucket, which five places share, and the high bits distinguish entries within it.
+    hash.wrapping_add(place / 5) ^ place << 57
 }
 
 /// An odd number with well mixed bits.
@@ -183,35 +178,6 @@ const ODD: u64 = 0x9E37_79B9_7F4A_7C15;
 fn fold(one: u64, other: u64) -> u64 {
     let product = u128::from(one) * u128::from(other);
     product as u64 ^ (product >> 64) as u64
-}
-
-/// Splits a ClOrdID into its stem, as three words, and its last character.
-#[inline(always)]
-fn split_last(text: &ClOrdId) -> ([u64; 3], u64) {
-    const { assert!(ClOrdId::MAX == 20) };
-    let bytes = IntoBytes::as_bytes(text);
-    let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes of twenty"));
-    let rest = u32::from_le_bytes(bytes[16..].try_into().expect("the last four of twenty"));
-    let (first, second, third) = (word(0), word(8), u64::from(rest));
-    // These branches predict well, because a client's ClOrdIDs usually have the same length.
-    if third != 0 {
-        let (third, last) = split_highest(third);
-        ([first, second, third], last)
-    } else if second != 0 {
-        let (second, last) = split_highest(second);
-        ([first, second, 0], last)
-    } else {
-        let (first, last) = split_highest(first);
-        ([first, 0, 0], last)
-    }
-}
-
-/// Returns `word` with its highest non-zero byte cleared, and that byte.
-#[inline]
-fn split_highest(word: u64) -> (u64, u64) {
-    let shift = (word | 1).ilog2() & !7;
-    let last = word >> shift;
-    (word ^ last << shift, last)
 }
 
 /// The used ClOrdIDs of the day: kept in the order of use, found by hash.
@@ -706,19 +672,6 @@ mod tests {
         let redirect = ClOrdIdState::Redirect(ClOrdIdRef::NONE);
         index.insert(&key(&index, 1, "a"), OrderId(5), redirect, Seq(5));
         assert!(!index.link_redirects());
-    }
-
-    #[test]
-    fn the_last_character_is_split_off_at_every_length() {
-        for length in 1..=ClOrdId::MAX {
-            let text: Vec<u8> = (b'a'..).take(length).collect();
-            let (stem, last) = split_last(&ClOrdId::new(&text).expect("short and printable"));
-            assert_eq!(last, u64::from(text[length - 1]));
-            let stem: Vec<u8> = stem.iter().flat_map(|word| word.to_le_bytes()).collect();
-            assert_eq!(&stem[..length - 1], &text[..length - 1]);
-            assert!(stem[length - 1..].iter().all(|byte| *byte == 0));
-        }
-        assert_eq!(split_last(&ClOrdId::default()), ([0; 3], 0));
     }
 
     #[test]

@@ -73,6 +73,12 @@ impl BinaryConnection {
         self.last_report & Logon::ONLY_LOOKS != 0
     }
 
+    /// Whether the client's Logon has asked for lean reports.
+    #[inline]
+    pub(crate) fn wants_lean_reports(&self) -> bool {
+        self.last_report & Logon::LEAN_REPORTS != 0
+    }
+
     /// Why the connection is to be closed, if it is.
     pub(crate) fn closing(&self) -> Option<DisconnectReason> {
         if let State::Closing(why) = self.state { Some(why) } else { None }
@@ -166,7 +172,7 @@ impl BinaryConnection {
         }
         // The client's Logon names the last report that it received. Ignore that number if it is not below
         // this logon's own report number: it must come from a log history that has since been lost.
-        let named = u32::try_from(self.last_report & !Logon::ONLY_LOOKS).ok();
+        let named = u32::try_from(self.last_report & !(Logon::ONLY_LOOKS | Logon::LEAN_REPORTS)).ok();
         let named = named.map(ReportSeq).filter(|named| *named < opened);
         let delivered = if self.only_looks() { ReportSeq(opened.0.saturating_sub(1)) } else { delivered };
         let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);

@@ -69,16 +69,19 @@ pub(super) struct EventSender {
 }
 
 impl EventSender {
-    /// Adds an event to the local batch, which is moved into the queue by the next [`EventSender::send`].
+    /// Lets `append` add an event's entries to the local batch, which is moved into the queue by the next
+    /// [`EventSender::send`].
     #[inline]
-    pub(super) fn add(&mut self, event: IdEvent) {
+    pub(super) fn add_with<R>(&mut self, append: impl FnOnce(&mut Vec<IdEvent>) -> R) -> R {
+        let result = append(&mut self.batch);
+        let Some(event) = self.batch.last() else { return result };
         self.last = event.position.last.0;
-        self.batch.push(event);
         // Never split a multi-part event across batches. If early parts were dropped and the last one queued,
         // the receiver could not detect the gap.
         if self.batch.len() >= BATCH_EVENTS && !event.is_continued {
             self.send();
         }
+        result
     }
 
     /// Moves the batch into the queue without blocking, dropping events that do not fit. If the receiver
@@ -198,6 +201,12 @@ impl EventReceiver {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    impl EventSender {
+        fn add(&mut self, event: IdEvent) {
+            self.add_with(|batch| batch.push(event));
+        }
+    }
     use wire::{Chain, Epoch, Outbound, Position, Seq};
 
     fn position(number: u64, history: u64) -> AppliedEvents {

@@ -6,6 +6,7 @@ mod details;
 mod generated;
 mod ids;
 mod late_retries;
+mod lean;
 mod ledger;
 mod markets;
 mod orders;

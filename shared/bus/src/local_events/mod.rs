@@ -53,9 +53,15 @@ impl LocalTiming {
         if are_events_awaited { self.lead } else { Nanos(4 * self.lead.0) }
     }
 
-    /// How far a local engine that makes progress may trail the commit index.
+    /// A local engine that trails the log by this long counts as lagging.
     const fn longest_lag(self) -> Nanos {
         Nanos(10 * self.lead.0)
+    }
+
+    /// How long a lagging engine may make no progress, or get no confirmation. It pauses whenever it waits for the
+    /// CPU or for frames that it has dropped.
+    const fn patience_with_lag(self) -> Nanos {
+        Nanos(200 * self.lead.0)
     }
 
     /// How long a journal waits for a further confirmation of its local engine's digest.

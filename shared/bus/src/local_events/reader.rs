@@ -253,8 +253,11 @@ impl<S: Subscription> EventReader<S> {
         if self.must_request && self.session.is_some() && self.renew_at.is_none_or(|at| now >= at) {
             // Only the first request asks for earlier events. Later on, the stream itself reveals any gap.
             let resend_from = self.renew_at.is_none().then(|| self.network.expected());
-            for engine in &self.engines {
-                self.network.request_multicast(*engine, resend_from)?;
+            // A reader that would only drop the multicast spares all hosts its cost, and catches up by retransmission.
+            if !self.network.is_beyond_window() {
+                for engine in &self.engines {
+                    self.network.request_multicast(*engine, resend_from)?;
+                }
             }
             self.renew_at = Some(now.next_period(self.timing.renewal()));
         }

@@ -3,9 +3,9 @@
 //! The yardstick is the reader's own commit index, up to which any healthy engine executes. Lag is measured in
 //! time, which is what clients notice, and so the limits hold at any rate of commands.
 //!
-//! The multicast costs every host CPU time, so leaving an engine under heavy load makes matters worse unless
-//! another engine is doing better. A reader therefore keeps an engine that is no slower than the others, and
-//! returns to a slow one if the network turns out to be slower still.
+//! The multicast costs every host CPU time, so a host that requests it because it is slow falls further behind, and
+//! slows the others too. A reader therefore leaves an engine that has stopped, but keeps one that merely lags. If it
+//! has left a slow engine after all, it returns when the network turns out to be slower still.
 
 use super::LocalTiming;
 use wire::{Nanos, Seq};
@@ -19,30 +19,22 @@ pub(super) enum Trouble {
     EventGone,
     #[error("the engine of this process makes no progress")]
     Stalled,
-    #[error("the engine of this process stays far behind")]
-    FarBehind,
     #[error("no other engine confirms the digest of the engine of this process")]
     Unconfirmed,
     #[error("the stream of events begins again")]
     Resubscribed,
 }
 
-/// An engine's way to a commit index that it has not reached yet.
-#[derive(Clone, Copy, Debug)]
-struct Pursuit {
-    /// The commit index at the time `since`.
-    target: Seq,
-    since: Nanos,
-    /// The engine's position at the time `progressed_at`.
-    reached: Seq,
-    progressed_at: Nanos,
-}
-
 /// Compares a local engine's progress with the commit index.
 #[derive(Debug)]
 pub(super) struct EngineWatch {
     timing: LocalTiming,
-    pursuit: Option<Pursuit>,
+    /// While the engine is behind the reader's commit index: its position, and since when it is there.
+    standstill: Option<(Seq, Nanos)>,
+    /// The end of the log at some time, which the engine has not reached yet, and that time.
+    pursuit: Option<(Seq, Nanos)>,
+    /// Whether the engine's current pursuit, or else its last one, has taken too long.
+    is_lagging: bool,
     /// The furthest position in any engine's heartbeat.
     furthest_reported: Seq,
     /// While executed commands lack a confirmation: the last confirmed one, and since when it is the last.
@@ -59,7 +51,9 @@ impl EngineWatch {
     pub(super) fn new(timing: LocalTiming) -> Self {
         Self {
             timing,
+            standstill: None,
             pursuit: None,
+            is_lagging: false,
             furthest_reported: Seq(0),
             unconfirmed: None,
             healthy_since: None,
@@ -75,7 +69,7 @@ impl EngineWatch {
 
     /// Discards the reported positions, because an epoch reuses sequence numbers after an accepted loss.
     pub(super) fn handle_new_session(&mut self) {
-        self.furthest_reported = Seq(0);
+        (self.furthest_reported, self.pursuit) = (Seq(0), None);
     }
 
     /// Judges the confirmations of an engine's digest. They come from the hot engine, so if they are merely
@@ -88,10 +82,9 @@ impl EngineWatch {
     ) -> Result<(), Trouble> {
         let unchanged = self.unconfirmed.filter(|(known, _)| *known == confirmed);
         self.unconfirmed = (confirmed < wanted).then_some(unchanged.unwrap_or((confirmed, now)));
+        let patience = self.unless_lagging(self.timing.longest_unconfirmed());
         match self.unconfirmed {
-            Some((_, since)) if now.since(since) >= self.timing.longest_unconfirmed() => {
-                Err(Trouble::Unconfirmed)
-            }
+            Some((_, since)) if now.since(since) >= patience => Err(Trouble::Unconfirmed),
             _ => Ok(()),
         }
     }
@@ -104,43 +97,45 @@ impl EngineWatch {
         committed: Seq,
         are_events_awaited: bool,
     ) -> Result<(), Trouble> {
-        let begun = Pursuit { target: committed, since: now, reached: available, progressed_at: now };
-        self.pursuit = match self.pursuit {
-            _ if available >= committed => None,
-            Some(old) if available >= old.target => Some(begun),
-            Some(old) if available > old.reached => {
-                Some(Pursuit { reached: available, progressed_at: now, ..old })
-            }
-            old => old.or(Some(begun)),
-        };
-        match self.pursuit {
-            Some(_) if self.stalls_at(are_events_awaited).is_some_and(|at| now >= at) => {
-                Err(Trouble::Stalled)
-            }
-            Some(pursuit)
-                if now.since(pursuit.since) >= self.timing.longest_lag()
-                    && available < self.furthest_reported =>
-            {
-                Err(Trouble::FarBehind)
-            }
-            _ => {
-                self.healthy_since.get_or_insert(now);
-                Ok(())
-            }
+        let patience = self.timing.patience(are_events_awaited);
+        // A reader that comes this late was paused itself, and its engine with it.
+        let was_paused = self.stalls_at(are_events_awaited).is_some_and(|at| now.since(at) > patience);
+        let unchanged = self.standstill.filter(|(reached, _)| *reached == available && !was_paused);
+        self.standstill = (available < committed).then_some(unchanged.unwrap_or((available, now)));
+        if unchanged.is_none() {
+            self.measure_lag(now, available, committed);
         }
+        if self.stalls_at(are_events_awaited).is_some_and(|at| now >= at) {
+            return Err(Trouble::Stalled);
+        }
+        self.healthy_since.get_or_insert(now);
+        Ok(())
+    }
+
+    /// Times the engine's way to the end of the log. On a slow host the reader's commit index trails too, so the
+    /// other engines' heartbeats also count.
+    fn measure_lag(&mut self, now: Nanos, available: Seq, committed: Seq) {
+        let is_late = self.pursuit.is_some_and(|(_, since)| now.since(since) >= self.timing.longest_lag());
+        let unreached = self.pursuit.filter(|(target, _)| available < *target);
+        let end = committed.max(self.furthest_reported);
+        self.is_lagging = available < end && (is_late || self.is_lagging && unreached.is_some());
+        self.pursuit = unreached.or((available < end).then_some((end, now)));
+    }
+
+    fn unless_lagging(&self, patience: Nanos) -> Nanos {
+        if self.is_lagging { self.timing.patience_with_lag() } else { patience }
     }
 
     /// When the engine counts as stalled, unless it makes progress.
     pub(super) fn stalls_at(&self, are_events_awaited: bool) -> Option<Nanos> {
-        let patience = self.timing.patience(are_events_awaited);
-        self.pursuit.map(|pursuit| pursuit.progressed_at.saturating_add(patience))
+        let patience = self.unless_lagging(self.timing.patience(are_events_awaited));
+        self.standstill.map(|(_, since)| since.saturating_add(patience))
     }
 
     /// Starts the engine's probation again. `was_source` says whether the reader leaves the engine now.
     pub(super) fn handle_trouble(&mut self, trouble: Trouble, was_source: bool) {
-        (self.pursuit, self.healthy_since) = (None, None);
-        let is_slow = matches!(trouble, Trouble::Stalled | Trouble::FarBehind);
-        self.is_merely_slow = is_slow && (was_source || self.is_merely_slow);
+        (self.standstill, self.healthy_since) = (None, None);
+        self.is_merely_slow = trouble == Trouble::Stalled && (was_source || self.is_merely_slow);
         self.ahead = self.ahead.filter(|_| !was_source);
     }
 
@@ -154,9 +149,10 @@ impl EngineWatch {
     }
 
     /// Whether the engine has kept up for long enough that a reader may return to it. Without this delay, each
-    /// request would wait for an engine that is always a little too slow.
+    /// request would wait for an engine that stalls again and again.
     pub(super) fn has_recovered(&self, now: Nanos) -> bool {
-        self.healthy_since.is_some_and(|since| now.since(since) >= self.timing.probation())
+        !self.is_lagging
+            && self.healthy_since.is_some_and(|since| now.since(since) >= self.timing.probation())
     }
 }
 
@@ -178,7 +174,7 @@ mod tests {
         at: impl Fn(u64) -> (u64, u64),
     ) -> Option<(u64, Trouble)> {
         let mut watch = EngineWatch::new(TIMING);
-        (0..1_000).find_map(|millis| {
+        (0..2_000).find_map(|millis| {
             let (available, committed) = at(millis);
             watch.handle_heartbeat(Seq(other(millis)));
             let checked = watch.check(Nanos::from_millis(millis), Seq(available), Seq(committed), is_awaited);
@@ -200,13 +196,30 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_that_progresses_but_stays_far_behind_is_given_up() {
-        assert_eq!(first_trouble(true, |millis| (millis, millis + 60)), Some((50, Trouble::FarBehind)));
+    fn an_engine_that_progresses_is_kept_however_far_it_falls_behind() {
+        assert_eq!(first_trouble(true, |millis| (millis, 10 * millis)), None);
     }
 
     #[test]
-    fn an_engine_that_is_no_slower_than_the_others_is_kept() {
-        assert_eq!(first_trouble_beside(true, |millis| millis, |millis| (millis, millis + 60)), None);
+    fn a_lagging_engine_may_pause_for_longer_even_if_the_reader_lags_with_it() {
+        let in_bursts = |millis| if millis < 100 { millis } else { millis / 100 * 100 };
+        assert_eq!(first_trouble_beside(true, |millis| 10 * millis, |at| (in_bursts(at), at + 1)), None);
+        let frozen = |millis: u64| (millis.min(100), 10 * millis);
+        assert_eq!(first_trouble(true, frozen), Some((1_100, Trouble::Stalled)));
+    }
+
+    #[test]
+    fn an_engine_that_has_caught_up_is_given_up_as_quickly_as_before() {
+        let at = |millis: u64| (if millis < 200 { millis / 2 } else { millis.min(400) }, millis);
+        assert_eq!(first_trouble(true, at), Some((406, Trouble::Stalled)));
+    }
+
+    #[test]
+    fn a_pause_of_the_whole_host_is_no_stall_of_its_engine() {
+        let mut watch = EngineWatch::new(TIMING);
+        for millis in [0, 90, 91] {
+            assert_eq!(watch.check(Nanos::from_millis(millis), Seq(7), Seq(8), true), Ok(()));
+        }
     }
 
     #[test]

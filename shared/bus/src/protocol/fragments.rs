@@ -22,9 +22,17 @@ pub(crate) struct PartialFrames {
 }
 
 impl PartialFrames {
-    /// Adds a fragment of frame `number` and returns the frame if it is now complete. Also discards partial
-    /// frames below `expected`.
-    pub(crate) fn add(&mut self, number: u64, fragment: &Fragment<'_>, expected: u64) -> Option<Vec<u8>> {
+    /// Adds a fragment of frame `number`. If the frame is now complete, writes it to `whole`, unpacked, and returns
+    /// true. Also discards partial frames below `expected`.
+    ///
+    /// A packed frame is shorter than its unpacked form, so the fragments of both forms are never mixed.
+    pub(crate) fn add(
+        &mut self,
+        number: u64,
+        fragment: &Fragment<'_>,
+        expected: u64,
+        whole: &mut Vec<u8>,
+    ) -> bool {
         self.frames.retain(|frame| {
             frame.number >= expected && (frame.number != number || frame.bytes.len() == fragment.frame_len)
         });
@@ -54,7 +62,16 @@ impl PartialFrames {
             }
             touches
         });
-        (frame.parts == [(0, frame.bytes.len())]).then(|| self.frames.remove(at).bytes)
+        if frame.parts != [(0, frame.bytes.len())] {
+            return false;
+        }
+        let bytes = self.frames.remove(at).bytes;
+        if fragment.is_packed {
+            whole.clear();
+            return packing::unpack(&bytes, whole).is_ok();
+        }
+        *whole = bytes;
+        true
     }
 
     pub(crate) fn clear(&mut self) {

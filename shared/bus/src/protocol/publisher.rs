@@ -11,7 +11,7 @@ use crate::batch::{
 use crate::buffers::FrameRing;
 use crate::mold::{END_OF_SESSION, MAX_COUNT, RequestPacket};
 use crate::repair::{RepairResponder, RepairStats};
-use crate::session::{SESSION_LEN, Session};
+use crate::session::{SESSION_LEN, Session, StreamKind};
 use std::net::SocketAddr;
 use wire::Nanos;
 
@@ -28,6 +28,30 @@ const RINGS_BEHIND_BURST: u64 = 8;
 /// of them.
 const KEEP_BURST_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
 
+/// Which frames a publisher retains for retransmission. Its ring bounds their number, and [their
+/// bytes](wire::slots).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Retention {
+    /// The newest frames. The bound on bytes evicts only those that the owner has released.
+    Newest,
+    /// The newest frames, and bursts that overflow the ring. For a stream whose publisher cannot wait.
+    Bursts,
+    /// Only the frames that the owner has not released. Requests for released ones are ignored.
+    Unreleased,
+}
+
+impl Retention {
+    /// The retention of a stream between the nodes of a cluster.
+    #[must_use]
+    pub fn between_nodes(stream: StreamKind) -> Self {
+        match stream {
+            StreamKind::Commands => Self::Unreleased,
+            StreamKind::Events => Self::Bursts,
+            _ => Self::Newest,
+        }
+    }
+}
+
 /// Configuration of a publisher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PublisherConfig {
@@ -38,10 +62,8 @@ pub struct PublisherConfig {
     /// The number of frames retained for retransmission. Each slot takes 256 bytes; longer frames are
     /// allocated in addition.
     pub ring: usize,
-    /// The memory cap for frames longer than a slot. Exceeding it evicts the oldest frames early.
-    pub max_long_bytes: usize,
-    /// Whether to retain bursts that overflow the ring. Set it for streams that no other node can retransmit.
-    pub keeps_bursts: bool,
+    /// Which frames are retained apart from the limit of `ring`.
+    pub retention: Retention,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,
     /// Whether datagrams are padded and packed.
@@ -59,8 +81,7 @@ impl PublisherConfig {
             session,
             first: 1,
             ring: 65_536,
-            max_long_bytes: usize::MAX,
-            keeps_bursts: false,
+            retention: Retention::Newest,
             max_datagram: DEFAULT_MAX_DATAGRAM,
             form: DatagramForm::Standard,
             heartbeat_ns: 10_000_000,
@@ -98,6 +119,7 @@ enum LastBatch {
 pub struct Publisher {
     session: [u8; SESSION_LEN],
     ring: FrameRing,
+    retention: Retention,
     /// The next frame to send. Invariant: `sent <= flushed <= ring.next_number()`.
     sent: u64,
     /// Frames below this number have been flushed and may be sent.
@@ -132,13 +154,19 @@ impl Publisher {
     /// If `first` or `ring` is 0, or `max_datagram` out of its range.
     #[must_use]
     pub fn new(config: &PublisherConfig) -> Self {
+        let retention = config.retention;
+        let max_long_bytes =
+            if retention == Retention::Unreleased { 0 } else { config.ring * wire::slots::SLOT_BYTES };
         Self {
+            retention,
             session: config.session.to_bytes(),
-            ring: FrameRing::new(config.ring, config.first).with_max_long_bytes(config.max_long_bytes),
+            ring: FrameRing::new(config.ring, config.first)
+                .with_max_long_bytes(max_long_bytes)
+                .keeping_unreleased(retention != Retention::Bursts),
             sent: config.first,
             flushed: config.first,
             unchecked_below: 0,
-            in_cycle: config.keeps_bursts.then_some(0),
+            in_cycle: (retention == Retention::Bursts).then_some(0),
             burst_kept_until: Nanos(0),
             muted: false,
             ended: false,
@@ -233,7 +261,9 @@ impl Publisher {
     pub fn handle_request(&mut self, peer: SocketAddr, first: u64, count: u16) {
         // A gateway releases its commands once they are committed. A sequencer that lacks one of them has continued
         // after a loss of history, and must not get it: the client may since have been told that it never executed.
-        let released = u16::try_from(self.ring.released_from(first)).unwrap_or(u16::MAX);
+        let released =
+            if self.retention == Retention::Unreleased { self.ring.released_from(first) } else { 0 };
+        let released = u16::try_from(released).unwrap_or(u16::MAX);
         if count > released && count <= MAX_COUNT {
             let (first, count) = (first + u64::from(released), count - released);
             if self.ring.overflow.get(first).is_some() {
@@ -338,6 +368,11 @@ impl Publisher {
         self.muted
     }
 
+    /// Sets whether live frames that need several datagrams are packed before they are fragmented.
+    pub fn set_packs_fragments(&mut self, packs_fragments: bool) {
+        self.limits.packs_fragments = packs_fragments;
+    }
+
     /// Limits the number of datagrams per batch. Pass 1 if the kernel does not support GSO.
     pub fn set_max_segments(&mut self, max_segments: usize) {
         self.limits.max_segments = max_segments.clamp(1, MAX_BATCH_SEGMENTS);
@@ -433,7 +468,6 @@ impl std::hash::Hash for Publisher {
 mod tests {
     use super::*;
     use crate::mold::{Packet, PacketKind};
-    use crate::session::StreamKind;
 
     fn session(number: u32) -> Session {
         Session::new(*b"DEM", StreamKind::Sequenced, number).unwrap()
@@ -519,7 +553,11 @@ mod tests {
     }
 
     fn keeping_bursts() -> Publisher {
-        Publisher::new(&PublisherConfig { ring: 64, keeps_bursts: true, ..PublisherConfig::new(session(1)) })
+        Publisher::new(&PublisherConfig {
+            ring: 64,
+            retention: Retention::Bursts,
+            ..PublisherConfig::new(session(1))
+        })
     }
 
     #[test]

@@ -205,6 +205,12 @@ impl Receiver {
         self.gap.expected()
     }
 
+    /// See [`GapRepair::is_beyond_window`].
+    #[must_use]
+    pub const fn is_beyond_window(&self) -> bool {
+        self.gap.is_beyond_window()
+    }
+
     /// The number of frames that are known to exist but have not been delivered yet.
     #[must_use]
     pub const fn lag(&self) -> u64 {

@@ -26,6 +26,7 @@ struct Network {
     end: u64,
     delivered: u64,
     requests: Vec<Option<u64>>,
+    is_beyond_window: bool,
 }
 
 impl Subscription for Network {
@@ -51,6 +52,10 @@ impl Subscription for Network {
 
     fn lag(&self) -> u64 {
         self.end.saturating_sub(self.expected)
+    }
+
+    fn is_beyond_window(&self) -> bool {
+        self.is_beyond_window
     }
 
     fn expect_below(&mut self, _: Nanos, _: u64) {}
@@ -222,6 +227,30 @@ fn a_reader_returns_to_a_slow_engine_that_is_ahead_of_the_network() {
         assert!(host.taken + 60 * 25 >= executed, "at {millis} ms: {} of {executed}", host.taken);
     }
     assert!(host.reader.network().delivered > 0, "the reader has never left its engine");
+}
+
+#[test]
+fn a_reader_stays_with_an_engine_that_has_a_tenth_of_the_needed_speed() {
+    let mut host = Host::joined();
+    for millis in 1..=3_000 {
+        host.commit(10 * millis);
+        host.execute(1, millis, millis);
+        host.run(1, usize::MAX);
+    }
+    assert_eq!((host.tally(), host.reader.network().requests.len()), ((3_000, 0), 0));
+}
+
+#[test]
+fn a_reader_requests_no_multicast_while_it_is_too_far_behind_to_use_it() {
+    let mut host = Host::joined();
+    host.engine = None;
+    host.run(1, usize::MAX);
+    host.reader.network_mut().is_beyond_window = true;
+    host.run(500, usize::MAX);
+    assert_eq!(host.reader.network().requests.len(), 1);
+    host.reader.network_mut().is_beyond_window = false;
+    host.run(10, usize::MAX);
+    assert_eq!(host.reader.network().requests.len(), 2);
 }
 
 #[test]

@@ -5,8 +5,8 @@ use crate::control_log::{ChangeReason, ControlRecord};
 use crate::message::HotEngine;
 use wire::{Nanos, NodeId, Seq, Term};
 
-/// A successor that lags by more committed commands than this gives way to an engine that keeps up. The limit is a
-/// quarter of the default `rings.engine`, so the change comes before gateways reject orders for that lag.
+/// A successor that lags by more committed commands than this gives way to an engine that keeps up. The limit is far
+/// below the default `rings.engine`, so the change comes before gateways reject orders for that lag.
 const MAX_SUCCESSOR_LAG: u64 = 8_192;
 /// The highest lag of an engine that replaces a lagging successor. The margin keeps two engines that lag alike from
 /// taking turns.

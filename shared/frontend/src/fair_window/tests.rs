@@ -136,6 +136,26 @@ fn each_class_but_orders_has_a_share_of_its_own() {
 }
 
 #[test]
+fn a_deep_pipeline_is_served_in_a_flood_but_an_overload_gets_a_short_queue() {
+    let mut model = Model::new(400, 1);
+    model.window.set_flood_limit(Some(24_576));
+    for _ in 0..3_000 {
+        assert_eq!(model.offer(GREEDY, Order, 16_384 - model.queue.len() as u64), 0);
+        model.step();
+    }
+    for millis in 0..3_000 {
+        model.offer(GREEDY, Order, 800);
+        assert_eq!(model.offer(POLITE, Order, 1), 0);
+        model.worst_delay = if millis < 200 { 0 } else { model.worst_delay };
+        model.step();
+        assert!(millis < 200 || model.queue.len() >= 400, "the cluster has run dry");
+    }
+    assert!(model.worst_delay <= 11, "{}", model.worst_delay);
+    model.run(1_100);
+    assert_eq!(model.offer(GREEDY, Order, 16_384), 0);
+}
+
+#[test]
 fn a_second_without_any_answer_is_a_stall_which_one_answer_ends() {
     let mut model = Model::new(0, 1);
     model.run(5_000);

@@ -84,8 +84,8 @@ pub fn plan(
     }))
 }
 
-/// Works out the form of a segment whose header is lost. A journal never returns to plain segments, so its
-/// neighbours help. Without evidence of packing, the result is plain, which every release can read.
+/// Works out the form of a segment whose header is lost. Its seal shows how it is hashed. A journal never returns
+/// to an older form, so its neighbours help too. Without evidence of packing, the result is plain, which every release can read.
 fn lost_form(
     dir: &Path,
     options: &Options,
@@ -94,9 +94,25 @@ fn lost_form(
     messages: &[Box<[u8]>],
 ) -> Result<Form, JournalError> {
     let firsts = files::firsts(dir)?;
-    let is_packed = |other: Option<&u64>| {
-        other.and_then(|other| read_header(dir, *other)).is_some_and(|(_, form)| form == Form::Packed)
+    let form_of =
+        |other: Option<&u64>| other.and_then(|other| read_header(dir, *other)).map(|(_, form)| form);
+    let is_sealed_packed = match seals::read(dir)?.seals.iter().find(|seal| seal.first == first) {
+        Some(seal) => seal.hash == super::range::hash_as(Form::SealedPacked, messages),
+        None => {
+            // A journal's very first segment is plain, whatever its messages allow.
+            let before = firsts.range(..first).next_back();
+            let path = before.and_then(|before| files::find_segment(dir, *before));
+            let bytes = path.map(|path| read_from_disk(&path)).transpose()?.unwrap_or_default();
+            let earlier = records_of(&bytes, options.cluster, options.stream, &(0..=first));
+            let allowed =
+                earlier.values().chain(messages.first()).map(|it| Form::allowed_by(options.stream, it));
+            before.is_some() && allowed.max().max(form_of(before)) == Some(Form::SealedPacked)
+        }
     };
+    if is_sealed_packed {
+        return Ok(Form::SealedPacked);
+    }
+    let is_packed = |other| form_of(other).is_some_and(Form::packs);
     let plain_len = HEADER_LEN + messages.iter().map(|message| padded_len(message.len())).sum::<usize>();
     let overflows = plain_len as u64 > options.segment_len.max(found.len() as u64);
     let was_packed = is_packed(firsts.range(..first).next_back())

@@ -3,7 +3,7 @@
 
 use super::RepairError;
 use crate::segment::{check_record, numbers_in};
-use crate::{Digest, SegmentHasher, Stream};
+use crate::{Digest, Form, SegmentHasher, Stream};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use wire::event::{PublishingEngine, set_publisher};
@@ -105,22 +105,31 @@ impl DamagedRange {
         let plain = is_plain.then_some(Position { seq: Seq(previous), ..Position::GENESIS });
         let found = copies.iter().filter_map(|copy| Some(Frame::read(copy.get(&previous)?).ok()?.position()));
         plain.into_iter().chain(self.before).chain(found).find_map(|before| {
-            let (mut last, mut hasher, mut records) = (before, SegmentHasher::default(), Vec::new());
+            let (mut last, mut records) = (before, Vec::new());
             while last.seq.0 < self.last {
                 let mut candidates = copies.iter().filter_map(|copy| covering(copy, last.seq.0 + 1));
                 let (record, position) = candidates
                     .find_map(|record| Some((record, check_record(self.stream, last, record).ok()?)))?;
-                hasher.add(record);
                 records.push(record);
                 last = position;
             }
             let is_proven = match self.hash {
-                Some(hash) => hasher.finish() == hash,
+                // The header that names the form may be the damaged part.
+                Some(hash) => {
+                    [Form::SealedPacked, Form::Packed].into_iter().any(|form| hash_as(form, &records) == hash)
+                }
                 None => self.end.is_none_or(|end| end == last),
             };
             is_proven.then(|| (before, records.into_iter().map(Box::from).collect()))
         })
     }
+}
+
+/// The hash of a segment of this form that holds `messages`.
+pub(super) fn hash_as(form: Form, messages: &[impl AsRef<[u8]>]) -> Digest {
+    let mut hasher = SegmentHasher::new(form);
+    messages.iter().for_each(|message| hasher.add(message.as_ref()));
+    hasher.finish()
 }
 
 /// The record that covers `number`, if there is one.

@@ -12,7 +12,7 @@ const RECORDS: u64 = 300;
 /// A journal whose first segment is plain, and whose others are packed.
 fn mixed(dir: &Path, stream: Stream, messages: &[Vec<u8>]) -> Journal {
     let (mut journal, _) = open(dir, stream);
-    journal.start_packing();
+    journal.raise_form(journal::Form::Packed);
     append_all(&mut journal, messages);
     journal
 }
@@ -39,21 +39,62 @@ fn packing_starts_with_the_next_segment_and_goes_on_after_a_restart() {
     assert!(journal.bytes() < padded(&messages).len() as u64 * 4 / 5);
 }
 
-#[test]
-fn a_restart_before_the_first_packed_segment_does_not_change_the_segments() {
+/// The next frame, which activates `rules`. With a `level`, it is a service's.
+fn activation(stamper: &mut Stamper, rules: u32, level: u8) -> Vec<u8> {
     let origin = Origin {
         source: NodeId(3),
         incarnation: Incarnation(1),
         source_seq: SourceSeq(1),
         received: Nanos(5),
     };
-    let (mut stamper, mut to) = (Stamper::new(), [0; MAX_FRAME_LEN]);
-    let length = frame::write(&mut to, origin, &RulesVersion { rules: Rules(10), reserved: [0; 4] });
+    let mut to = [0; MAX_FRAME_LEN];
+    let length =
+        frame::write(&mut to, origin, &RulesVersion { rules: Rules(rules), reserved: [level, 0, 0, 0] });
     stamper.last = frame::stamp(&mut to[..length], stamper.last, stamper.epoch, Nanos(5));
-    let dir = tempfile::tempdir().unwrap();
-    open(dir.path(), Stream::Frames).0.append(&to[..length]).unwrap();
-    append_all(&mut open(dir.path(), Stream::Frames).0, &stamper.many(RECORDS));
-    assert!(matches!(versions(dir.path())[..], [1, 2, 2, .., 2]));
+    to[..length].to_vec()
+}
+
+#[test]
+fn the_active_rules_decide_the_form_even_after_a_restart_before_the_next_segment() {
+    for (rules, level, version) in [(10, 0, 2), (11, 0, 3), (12, 10, 2), (1, 11, 3)] {
+        let (dir, mut stamper) = (tempfile::tempdir().unwrap(), Stamper::new());
+        open(dir.path(), Stream::Frames).0.append(&activation(&mut stamper, rules, level)).unwrap();
+        append_all(&mut open(dir.path(), Stream::Frames).0, &stamper.many(RECORDS));
+        assert_eq!(versions(dir.path())[..3], [1, version, version], "rules {rules}, level {level}");
+    }
+}
+
+#[test]
+fn seals_that_are_recomputed_across_an_upgrade_equal_those_of_the_writer() {
+    let (dir, mut stamper) = (tempfile::tempdir().unwrap(), Stamper::new());
+    let mut messages = Vec::new();
+    for rules in [10, 11] {
+        messages.push(activation(&mut stamper, rules, 0));
+        messages.extend(stamper.many(RECORDS));
+    }
+    let seal_all = |journal: &Journal| {
+        let mut syncer = journal.syncer();
+        syncer.sync_once().unwrap();
+        while syncer.seal_fresh_in_part(u64::MAX).unwrap() != Sealing::Done {}
+        read_seals(dir.path()).unwrap().seals
+    };
+    let (mut journal, _) = open(dir.path(), Stream::Frames);
+    append_all(&mut journal, &messages);
+    let seals = seal_all(&journal);
+    assert!(matches!(versions(dir.path())[..], [1, 2, .., 3, 3]));
+    for (seal, path) in seals.iter().zip(segments(dir.path())) {
+        let (stored, sealed) =
+            (std::fs::read(path).unwrap(), &messages[seal.first as usize - 1..seal.last as usize]);
+        let records = stored[journal::HEADER_LEN..].iter().rposition(|byte| *byte != 0).unwrap() + 1;
+        let as_stored = stored[journal::HEADER_LEN..][..records.next_multiple_of(8)].to_vec();
+        let hashed = if stored[8] == 3 { as_stored } else { sealed.concat() };
+        assert_eq!(seal.hash.0, *blake3::hash(&hashed).as_bytes());
+        let mut scrub = SegmentScrub::begin(dir.path(), seal.first).unwrap().unwrap();
+        while scrub.step().unwrap() {}
+    }
+    drop(journal);
+    std::fs::remove_file(dir.path().join("seals")).unwrap();
+    assert_eq!(seal_all(&open(dir.path(), Stream::Frames).0), seals);
 }
 
 #[test]
@@ -61,7 +102,7 @@ fn old_and_recent_positions_are_right_also_after_a_truncation() {
     let (dir, messages) = (tempfile::tempdir().unwrap(), Stamper::new().many(9_000));
     let options = journal::Options { segment_len: 256 << 10, ..options(Stream::Frames) };
     let (mut journal, _) = try_open(dir.path(), options).unwrap();
-    journal.start_packing();
+    journal.raise_form(journal::Form::Packed);
     let position = |number: u64| Frame::read(&messages[number as usize - 1]).unwrap().position();
     let check = |journal: &Journal, count: u64| {
         assert!((1..=count).all(|number| journal.position_of(number) == Some(position(number))));

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use journal::repair::{DirectorySource, RecordSource, RepairError};
-use journal::{Damage, Journal, Options, Stream};
+use journal::{Damage, Form, Journal, Options, Stream};
 use proptest::prelude::*;
 use std::fs;
 use std::path::Path;
@@ -18,16 +18,14 @@ fn messages(stream: Stream) -> Vec<Vec<u8>> {
 }
 
 fn written(messages: &[Vec<u8>], options: Options, is_sealed: bool) -> TempDir {
-    written_in(false, messages, options, is_sealed)
+    written_in(Form::Plain, messages, options, is_sealed)
 }
 
-/// With `packs`, all segments but the first are packed.
-fn written_in(packs: bool, messages: &[Vec<u8>], options: Options, is_sealed: bool) -> TempDir {
+/// All segments but the first have this form.
+fn written_in(form: Form, messages: &[Vec<u8>], options: Options, is_sealed: bool) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let (mut journal, _) = try_open(dir.path(), options).unwrap();
-    if packs {
-        journal.start_packing();
-    }
+    journal.raise_form(form);
     append_all(&mut journal, messages);
     journal.sync_now().unwrap();
     let mut syncer = journal.syncer();
@@ -70,13 +68,15 @@ proptest! {
     fn any_damage_before_the_last_segment_is_repaired_to_the_same_bytes(
         are_frames: bool,
         is_sealed: bool,
-        packs: [bool; 2],
+        forms in prop::array::uniform2(prop::sample::select(vec![Form::Plain, Form::Packed, Form::SealedPacked])),
         damages in prop::collection::vec((0..5_u8, any::<prop::sample::Index>(), 0..SEGMENT as usize, 0..8_u8), 1..3),
     ) {
         let stream = if are_frames { Stream::Frames } else { Stream::Events };
         let messages = messages(stream);
-        let own = written_in(packs[0], &messages, options(stream), is_sealed);
-        let copy = written_in(packs[1], &messages, Options { segment_len: 2 * SEGMENT, ..options(stream) }, true);
+        // These messages activate no rules, so only a seal can show how a segment without a header is hashed.
+        let is_sealed = is_sealed || forms[0] == Form::SealedPacked;
+        let own = written_in(forms[0], &messages, options(stream), is_sealed);
+        let copy = written_in(forms[1], &messages, Options { segment_len: 2 * SEGMENT, ..options(stream) }, true);
         let (paths, intact) = (segments(own.path()), files(own.path()));
         for (kind, segment, at, bit) in damages {
             let path = &paths[segment.index(paths.len() - 1)];
@@ -112,8 +112,10 @@ fn neighbouring_segments_without_seals_and_headers_are_repaired() {
 #[test]
 fn the_start_of_the_last_segment_is_repaired_in_its_packed_form() {
     let messages = Stamper::new().many(85);
-    let (own, copy) =
-        (written_in(true, &messages, options(Stream::Frames), true), copy_of(&messages, Stream::Frames));
+    let (own, copy) = (
+        written_in(Form::Packed, &messages, options(Stream::Frames), true),
+        copy_of(&messages, Stream::Frames),
+    );
     let (paths, intact) = (segments(own.path()), files(own.path()));
     assert_eq!(paths.len(), 2);
     for damaged in [HEADER..HEADER + 512, 0..512] {
@@ -179,7 +181,7 @@ fn shared_frames_are_repaired_from_a_copy_whose_segments_end_elsewhere() {
     for (is_sealed, segment, at) in
         [(true, 0, 2_000), (true, 1, 20), (false, 1, HEADER + 42), (false, 1, 1_500)]
     {
-        let dir = written_in(true, &frames, options(Stream::Frames), is_sealed);
+        let dir = written_in(Form::Packed, &frames, options(Stream::Frames), is_sealed);
         let intact = files(dir.path());
         edit(&segments(dir.path())[segment], |bytes| bytes[at] ^= 2);
         drop(open_with_repairs(dir.path(), Stream::Frames, &[&copy]).unwrap());

@@ -9,7 +9,7 @@ use wire::{Chain, Frame, Position, Seq};
 fn written(dir: &Path) -> (Journal, Vec<Vec<u8>>) {
     let frames = Stamper::new().many_shared(40);
     let (mut journal, _) = open(dir, Stream::Frames);
-    journal.start_packing();
+    journal.raise_form(journal::Form::Packed);
     append_all(&mut journal, &frames);
     assert!(journal.segments() > 2);
     (journal, frames)

@@ -26,6 +26,7 @@ mod publishers;
 mod raw;
 mod reachability;
 mod reports;
+mod rings;
 mod section;
 mod source;
 mod validate;
@@ -51,6 +52,7 @@ pub use operators::{KEY_LEN, OperatorEntry, Operators};
 pub use processes::ProcessEntry;
 pub use publishers::{FeedFormat, PublisherSettings};
 pub use reports::{Destination, Reports};
+pub use rings::{Rings, UncommittedLimit};
 pub use source::{SourceFile, ascii};
 pub use validate::{COMP_ID_RULE, is_comp_id};
 pub use web::{GatewayTls, Web};
@@ -262,24 +264,6 @@ impl Timing {
     pub fn present(&self) -> Nanos {
         Nanos(self.failover.0 / 5)
     }
-}
-
-/// Queue capacities, in messages. Ring buffer sizes are powers of two.
-#[derive(Clone, Copy, Debug)]
-pub struct Rings {
-    /// Frames that the sequencer retains for retransmission.
-    pub sequenced: usize,
-    /// Events that an engine retains for retransmission.
-    pub events: usize,
-    /// The maximum number of uncommitted commands that a gateway may have in flight.
-    pub commands: usize,
-    /// Frames in the ring between an engine's receiving and its matching thread.
-    pub engine: usize,
-    /// Out-of-order messages that a receiver buffers while it waits for a gap to be filled.
-    pub reorder: usize,
-    /// The maximum number of frames that are sequenced but not yet committed. Every ring of frames or events
-    /// is larger than this.
-    pub uncommitted: usize,
 }
 
 /// The write-ahead log.

@@ -192,25 +192,25 @@ section! {
     }
 }
 section! {
-    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. When `engine` is 90 %
-    /// full, gateways reject new orders until it is below 70 %. When `commands` is, they reject those of
-    /// participants above their share.
+    /// `[rings]`: queue lengths in slots, as powers of two from 64 to 16777216. A message uses one slot for each
+    /// started KiB. When `engine` is 90 % full, gateways reject new orders until it is below 70 %. When `commands` is,
+    /// they reject those of participants above their share. The defaults adapt to the lengths that are given.
     #[serde(deny_unknown_fields)]
     Rings {
-        /// Frames that a sequencer keeps for retransmission.
-        sequenced: usize = 65_536,
-        /// Events that an engine keeps for retransmission; fewer if they have more than 1KiB on average.
-        events: usize = 131_072,
+        /// Frames that a sequencer keeps for retransmission. By default 65536.
+        sequenced: Option<usize>,
+        /// Events that an engine keeps for retransmission. By default 131072.
+        events: Option<usize>,
         /// Commands that a gateway has in flight.
-        commands: usize = 16_384,
-        /// Frames between an engine's receiving and matching threads.
-        engine: usize = 32_768,
-        /// Messages that a receiver holds while an earlier one is missing.
-        reorder: usize = 8_192,
+        commands: usize = 32_768,
+        /// Frames between an engine's receiving and matching threads. By default 65536.
+        engine: Option<usize>,
+        /// Messages that a receiver holds while an earlier one is missing. By default 65536.
+        reorder: Option<usize>,
         /// The most frames that may be sequenced but not yet committed: any number from 1 to 1048576, below
-        /// every other ring except `commands`. A new exchange starts with a command for each entry of this
-        /// file, and all must fit: 10,000 instruments need 10240 here and 16384 for `reorder`.
-        uncommitted: usize = 4_096,
+        /// every other ring except `commands`. By default 32768, and 4096 before rules 11. A new exchange starts
+        /// with a command for each entry of this file, and all must fit.
+        uncommitted: Option<usize>,
     }
 }
 section! {

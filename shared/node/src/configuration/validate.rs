@@ -11,8 +11,7 @@ use super::reports::reports;
 use super::source::SourceFile;
 use super::web::web;
 use super::{
-    Configuration, ConfigurationError, Dialect, Faults, Fix, Log, Relay, Rings, Snapshot, Streams, Timing,
-    Tls,
+    Configuration, ConfigurationError, Dialect, Faults, Fix, Log, Relay, Snapshot, Streams, Timing, Tls,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -57,7 +56,7 @@ pub(super) fn configuration(
     let tag = tag(source, &file.cluster.tag)?;
     let name = name(source, &file.cluster.name)?;
     let streams = streams(source, &file.streams)?;
-    let rings = rings(source, &file.rings)?;
+    let rings = super::rings::validate(source, &file.rings)?;
     let timing = timing(source, &file.timing, file.engine.standby)?;
     let (nodes, host_names) = nodes(source, &file)?;
     let loggers_without_events = super::event_journals::loggers_without(source, &file)?;
@@ -209,53 +208,6 @@ fn streams(source: &SourceFile<'_>, streams: &raw::Streams) -> Result<Streams, C
         control: *control.get_ref(),
         engines: *engines.get_ref(),
         status: *status.get_ref(),
-    })
-}
-
-fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, ConfigurationError> {
-    let named = [
-        ("sequenced", rings.sequenced),
-        ("events", rings.events),
-        ("commands", rings.commands),
-        ("engine", rings.engine),
-        ("reorder", rings.reorder),
-    ];
-    for (name, len) in named {
-        if !len.is_power_of_two() || !(64..=1 << 24).contains(&len) {
-            let reason = format!("ring \"{name}\" must be a power of two between 64 and 16777216, not {len}");
-            return Err(source.error_in("rings", name, reason));
-        }
-    }
-    if !(1..=1 << 20).contains(&rings.uncommitted) {
-        let reason = format!("uncommitted must be between 1 and 1048576, not {}", rings.uncommitted);
-        return Err(source.error_in("rings", "uncommitted", reason));
-    }
-    // Every ring of frames or events must be larger than the limit on uncommitted frames. A new epoch may
-    // replace all uncommitted frames, and a receiver that missed them must still be able to get them
-    // retransmitted.
-    for (name, len) in named.into_iter().filter(|(name, _)| *name != "commands") {
-        if len <= rings.uncommitted {
-            let reason = format!(
-                "ring \"{name}\" ({len}) must be longer than the {} frames that may be uncommitted",
-                rings.uncommitted
-            );
-            return Err(source.error_in("rings", name, reason));
-        }
-    }
-    if rings.reorder > rings.sequenced || rings.reorder > rings.events {
-        return Err(source.error_in(
-            "rings",
-            "reorder",
-            "the reorder window must not be longer than the rings that fill it",
-        ));
-    }
-    Ok(Rings {
-        sequenced: rings.sequenced,
-        events: rings.events,
-        commands: rings.commands,
-        engine: rings.engine,
-        reorder: rings.reorder,
-        uncommitted: rings.uncommitted,
     })
 }
 

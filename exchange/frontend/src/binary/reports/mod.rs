@@ -5,6 +5,7 @@
 //! have resent it.
 
 mod contracts;
+mod lean;
 mod ledger;
 pub(crate) mod markets;
 mod orders;
@@ -25,6 +26,9 @@ pub(crate) fn report(
     now: Nanos,
     event: &Event<'_>,
 ) -> Result<(), FrameError> {
+    if connection.wants_lean_reports() && lean::report(connection, now, event) {
+        return Ok(());
+    }
     if let Some(transfers) = event.compact_transfers() {
         ledger::report_transfers(connection, now, event.header(), transfers);
         return Ok(());

@@ -26,7 +26,12 @@ jobs:
         with:
           node-version: 26
       - run: apt-get update && apt-get install -y python3-pip
-      - run: LOCKSTEP_COMMIT=${GITHUB_SHA:0:8} scripts/package all
+      - run: rustup component add llvm-tools
+      - name: Build with profile-guided optimization, and package the result
+        run: |
+          export LOCKSTEP_COMMIT=${GITHUB_SHA:0:8}
+          binaries=$(scripts/optimize)
+          LOCKSTEP_BINARIES=$binaries scripts/package all
         shell: bash
       - uses: actions/upload-artifact@v7
         with:

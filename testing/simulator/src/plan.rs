@@ -91,6 +91,8 @@ pub struct Plan {
     pub has_makers: bool,
     /// Those in FIX send bursts of orders and cancels, which gateways take for a flood.
     pub has_floods: bool,
+    /// Most of the binary client's transfers come in full batches, which fill rings by their bytes.
+    pub has_long_batches: bool,
     /// The first client sends more than the log can take, and the second has one request at a time.
     pub has_greedy_member: bool,
     /// The operator lists, ends and settles contracts, and the clients trade them.
@@ -287,6 +289,7 @@ impl Plan {
             recovery: None,
             has_makers: false,
             has_floods: false,
+            has_long_batches: false,
             has_greedy_member: false,
             has_contracts: false,
             lookups: None,

@@ -170,7 +170,6 @@ pub const ON_REQUEST: &[(&str, &str)] = &[
     ("reader joined its local engine", "taking events from the engine of this process"),
     ("reader left an engine that does not serve", "the engine of this process has ended"),
     ("reader left a stalled engine", "the engine of this process makes no progress"),
-    ("reader left an engine that is far behind", "the engine of this process stays far behind"),
     ("reader returned to a slow engine", "it is ahead of the network"),
     ("engine counted a commit itself", ""),
     ("events multicast on request", "multicasting events on request"),

@@ -67,6 +67,7 @@ pub(super) struct BinaryClient {
     resting: Vec<(OrderId, InstrumentId, Side, SessionId)>,
     acts_for_key: bool,
     is_maker: bool,
+    has_long_batches: bool,
     received_events: BTreeSet<u64>,
     /// The exchange has lost history or reports, so an id can be used twice, and a report can be missing.
     has_gap: bool,
@@ -94,6 +95,7 @@ impl BinaryClient {
         Self {
             acts_for_key: acts_for_key(plan),
             is_maker: plan.has_makers,
+            has_long_batches: plan.has_long_batches,
             session: Session::new(config, 0),
             random,
             connection: None,
@@ -208,7 +210,8 @@ impl BinaryClient {
         let on_behalf_of = if is_for_key { SessionId::FIRST_KEY } else { SessionId(0) };
         if kind < 4 {
             // Some need several batches.
-            let count = if self.random.per_mille(20) { 100 } else { self.random.between(1, 4) };
+            let (share, most) = if self.has_long_batches { (300, 600) } else { (20, 100) };
+            let count = if self.random.per_mille(share) { most } else { self.random.between(1, 4) };
             let ids: Ticket = (0..count).map(|at| format!("{id}-{at}")).collect();
             let transfer = |id: &String| Operation {
                 on_behalf_of,

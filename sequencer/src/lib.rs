@@ -27,7 +27,7 @@
 //! - A sequencer starts and continues an epoch only while its clock is confirmed by a majority of the
 //!   loggers' hosts and no majority contradicts it.
 //! - A protocol violation closes only the offending gateway incarnation.
-//! - Commands from gateways are sequenced only while fewer than `rings.uncommitted` frames are uncommitted.
+//! - Commands from gateways are sequenced only while the uncommitted frames fit `rings.uncommitted`.
 //!   An adopted log, the frames that begin an epoch, a snapshot marker and operators' commands can exceed
 //!   that limit. Operators' commands go before the gateways' queued commands.
 //! - Quarantined commands and snapshot positions are recorded in the log, so the log is self-contained.

@@ -63,7 +63,7 @@ impl<T: Clone> Registry<T> {
         self.first.get_mut(at as usize)
     }
 
-    #[cold]
+    #[inline]
     fn get_further(&self, at: usize) -> &T {
         let at = at - self.first.len();
         self.further[at / CHUNK_LEN].as_ref().map_or(&self.initial, |chunk| &chunk[at % CHUNK_LEN])

@@ -560,8 +560,18 @@ impl Exchange {
             _ => (None, None),
         };
         let agent = context.attachments.value();
-        let is_answered = agent
-            .is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
+        let is_refused = agent.is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context));
+        // Nothing else reads the agent, and a customer's usual order has no other attachment. Without any, it skips
+        // all further searches for them.
+        if context.attachments.has_only::<Agent>()
+            && matches!(
+                input.command,
+                Command::NewOrder(_) | Command::CancelOrder(_) | Command::ReplaceOrder(_)
+            )
+        {
+            context.attachments = Attachments::NONE;
+        }
+        let is_answered = is_refused
             || context
                 .attachments
                 .value()

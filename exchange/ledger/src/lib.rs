@@ -88,9 +88,7 @@ mod view;
 
 pub use accounts::fast_path::{BalanceId, FastFill, Reservation, small_funds};
 pub use accounts::positions::{Contracts, ListedContract, PositionKey, REDUCE_ONLY, signed};
-pub use accounts::settlement::{
-    Exposure, Market, RiskRequest, fee, notional_value, required_funds, small_fee, small_value,
-};
+pub use accounts::settlement::{Exposure, Market, RiskRequest, notional_value, required_funds, small_value};
 pub use accounts::{Account, Accounts, Cash, Currency, Holding, HoldingId, Participant};
 pub use audit::Violation;
 pub use debts::Available;

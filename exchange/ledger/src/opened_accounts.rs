@@ -245,12 +245,19 @@ impl LedgerAccounts {
         if found.terms.currency() == currency {
             return Some(found.cash);
         }
-        self.further_cash(account, currency)
+        self.further_cash(found.further, currency)
     }
 
+    /// Searches the list of further balances that begins at `next`.
     #[inline(never)]
-    fn further_cash(&self, account: AccountId, currency: CurrencyId) -> Option<Cash> {
-        self.balances(account).find(|(of, _)| *of == currency).map(|(_, cash)| cash)
+    fn further_cash(&self, mut next: u32, currency: CurrencyId) -> Option<Cash> {
+        loop {
+            let balance = self.further.get(next as usize)?;
+            if balance.currency == currency {
+                return Some(balance.cash);
+            }
+            next = balance.next;
+        }
     }
 
     /// Whether the account needs a new balance slot for this currency, but its participant has no capacity

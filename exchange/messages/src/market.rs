@@ -18,6 +18,29 @@ pub const MAX_FEE_TIERS: usize = 16;
 /// A fee rate of 100 %.
 pub const WHOLE_VALUE: i32 = 1_000_000;
 
+/// Computes `rate` millionths of `value`. Rounds towards zero, so a rebate never exceeds a fee at the same
+/// rate.
+#[inline(always)]
+#[must_use]
+pub fn fee(value: i128, rate: i32) -> i128 {
+    let small = i64::try_from(value).ok().and_then(|value| small_fee(value, rate));
+    small.map_or_else(|| large_fee(value, rate), i128::from)
+}
+
+/// Like [`fee`], in 64 bits. Returns `None` on overflow.
+#[inline(always)]
+#[must_use]
+pub fn small_fee(value: i64, rate: i32) -> Option<i64> {
+    Some(value.checked_mul(rate.into())? / i64::from(WHOLE_VALUE))
+}
+
+#[cold]
+fn large_fee(value: i128, rate: i32) -> i128 {
+    // Whole millions first, so that no product overflows.
+    let (million, rate) = (i128::from(WHOLE_VALUE), i128::from(rate));
+    value / million * rate + value % million * rate / million
+}
+
 attachments! {
     /// The lowest value of an instrument's orders, in the smallest unit of its currency; 0 for none. Since
     /// rules version 7.

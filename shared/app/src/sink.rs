@@ -46,6 +46,8 @@ pub struct EventSink {
     next: Outbound,
     cause: Position,
     timestamp: Nanos,
+    /// Where [`EventSink::change_last`] edits attachments, so that it need not allocate.
+    scratch: AttachmentBuffer,
 }
 
 /// A point in the current command's events to which the sink can roll back.
@@ -73,6 +75,7 @@ impl EventSink {
             next: Outbound(1),
             cause: Position::GENESIS,
             timestamp: Nanos(0),
+            scratch: AttachmentBuffer::default(),
         }
     }
 
@@ -200,13 +203,13 @@ impl EventSink {
 
     /// Lets `add` append any number of attachments to the last event. Does nothing if there is no event.
     pub fn change_last(&mut self, add: impl FnOnce(&mut AttachmentBuffer)) {
-        let Some(event) = self.last().and_then(|last| Event::read_verified(self.bytes(last)).ok()) else {
-            return;
-        };
-        let mut all = AttachmentBuffer::default();
-        all.set(event.attachments());
-        add(&mut all);
-        self.append(event.bytes().len() - event.attachments().added_len(), all.get());
+        let mut all = std::mem::take(&mut self.scratch);
+        if let Some(event) = self.last().and_then(|last| Event::read_verified(self.bytes(last)).ok()) {
+            all.set(event.attachments());
+            add(&mut all);
+            self.append(event.bytes().len() - event.attachments().added_len(), all.get());
+        }
+        self.scratch = all;
     }
 
     /// The last event's buffer, with capacity for `more` extra bytes. If `more` is not 0, call

@@ -140,6 +140,13 @@ impl<'a> Attachments<'a> {
         T::try_read_from_bytes(self.get(T::KIND)?).ok()
     }
 
+    /// Whether there is an attachment of type `T`, and no other.
+    #[inline]
+    #[must_use]
+    pub fn has_only<T: Attachment>(self) -> bool {
+        self.0.len() == HEAD_LEN + size_of::<T>() && self.value::<T>().is_some()
+    }
+
     /// The subset of a request's attachments that is echoed in its response and in every later event about
     /// its order.
     #[inline]

@@ -12,9 +12,10 @@ use app::EventSink;
 use book::Slot;
 use exchange_messages::event::{Filled, Liquidity, OrderStatus};
 use exchange_messages::extension::LastReport;
+use exchange_messages::market::small_fee;
 use exchange_messages::terms::Side;
 use exchange_messages::{Money, OrderId, Price, Qty, TradeId};
-use ledger::{Accounts, BalanceId, FastFill, Ledger, Market, require, small_fee, small_funds, small_value};
+use ledger::{Accounts, BalanceId, FastFill, Ledger, Market, require, small_funds, small_value};
 use wire::Outbound;
 
 /// What both sides of a match have in common.

@@ -18,7 +18,6 @@ use exchange_messages::terms::Side;
 use exchange_messages::{ClOrdId, InstrumentId, Notional, OrderId, Qty};
 use memory::{ReservedVec, prefetch};
 use wire::{Seq, SessionId};
-use zerocopy::IntoBytes;
 
 /// The prefetch distance, in records, when appending or scanning ClOrdIDs.
 const PREFETCHED_USES: usize = 8;

@@ -102,6 +102,17 @@ impl Echoes {
         id
     }
 
+    /// The attachments `id` with `value` added, for one event. Unlike [`Echoes::with_value`], it stores nothing.
+    #[inline]
+    pub(crate) fn lend_with(&mut self, id: EchoId, value: &impl Attachment) -> Attachments<'_> {
+        match self.entries.get(id.0 as usize) {
+            Some(echo) => self.scratch.set(echo.attachments.get()),
+            None => self.scratch.clear(),
+        }
+        self.scratch.add(value);
+        self.scratch.get()
+    }
+
     /// Stores a copy of the attachments `id` that lacks these kinds. The caller owns one reference.
     pub(crate) fn without<const N: usize>(&mut self, id: EchoId, kinds: [AttachmentKind; N]) -> EchoId {
         let mut rest = AttachmentBuffer::default();

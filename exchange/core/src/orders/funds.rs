@@ -3,9 +3,8 @@
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
-use crate::orders::echoes::EchoId;
 use crate::orders::{Addressee, Order, Subject};
-use exchange_messages::{AccountId, InstrumentId, Price, Qty};
+use exchange_messages::{Price, Qty};
 use ledger::{Accounts, FIRST_ACCOUNT, Market};
 use wire::EventBody;
 
@@ -26,29 +25,32 @@ impl Exchange {
         &mut self,
         context: &mut CommandContext<'_>,
         addressee: Addressee,
+        subject: Subject,
+        body: &B,
+    ) {
+        if subject.account < FIRST_ACCOUNT {
+            self.report_order(context, addressee, body);
+        } else {
+            self.report_with_balances(context, addressee, subject, body);
+        }
+    }
+
+    #[inline(never)]
+    fn report_with_balances<B: EventBody>(
+        &mut self,
+        context: &mut CommandContext<'_>,
+        addressee: Addressee,
         Subject { account, instrument }: Subject,
         body: &B,
     ) {
-        if account < FIRST_ACCOUNT {
-            return self.report_order(context, addressee, body);
-        }
-        let echo = self.with_balances(addressee.echo, account, instrument);
-        self.report_order(context, Addressee { session: addressee.session, echo }, body);
-        self.echoes.release(echo);
-    }
-
-    /// Returns the order's attachments extended with its account's balances. The caller must release the
-    /// returned reference.
-    #[inline(never)]
-    fn with_balances(&mut self, echo: EchoId, account: AccountId, instrument: InstrumentId) -> EchoId {
-        let market = self.instruments.existing(instrument).market;
-        // In an instrument that does not check funds, the order's account id may be arbitrary, so attach no
-        // balances.
-        if !market.moves_money() {
-            self.echoes.share(echo);
-            return echo;
-        }
-        self.echoes.with_value(echo, &self.ledger.balances(account, &market))
+        let attached = match self.instruments.existing(instrument).market {
+            ref market if market.moves_money() => {
+                self.echoes.lend_with(addressee.echo, &self.ledger.balances(account, market))
+            }
+            // In an instrument that does not check funds, the order's account id may be arbitrary.
+            _ => self.echoes.get(addressee.echo),
+        };
+        self.sessions.report_with(context.events, addressee.session, body, attached);
     }
 
     /// Frees the holdings that the current command has left unused.

@@ -13,11 +13,12 @@ use book::{Level, Slot};
 use exchange_messages::command::NewOrder;
 use exchange_messages::event::{CancelReason, RejectReason};
 use exchange_messages::market::Fees;
+use exchange_messages::market::fee;
 use exchange_messages::terms::{
     Algorithm, MAX_PRICE, MAX_QTY, OrderType, Phase, SelfTrade, Side, Terms, TimeInForce,
 };
 use exchange_messages::{AccountId, ClOrdId, ExchangeRules, Money, ParticipantId, Price, Qty};
-use ledger::{Market, fee, notional_value, required_funds};
+use ledger::{Market, notional_value, required_funds};
 
 /// A hypothetical incoming order, used to probe the book without trading.
 #[derive(Clone, Copy)]

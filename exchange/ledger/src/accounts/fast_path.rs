@@ -2,10 +2,11 @@
 //! instruments that check funds. The results equal those of [`super::settlement`], in fewer instructions. A
 //! function that returns `None` has changed nothing, and the matcher then takes its general path.
 
-use super::settlement::{MILLION, Market, RiskRequest, small_value};
+use super::settlement::{Market, RiskRequest, small_value};
 use super::{Account, Accounts, Cash, Holding, HoldingId};
 use crate::require;
 use exchange_messages::market::Fees;
+use exchange_messages::market::WHOLE_VALUE;
 use exchange_messages::terms::{AccountStatus, Permission, Side, Trading, Verification};
 use exchange_messages::{AccountId, CurrencyId, ParticipantId, Price, Qty};
 use std::hint::select_unpredictable as select;
@@ -16,7 +17,8 @@ use std::hint::select_unpredictable as select;
 pub fn small_funds(market: &impl Market, fees: Fees, price: Price, qty: Qty) -> Option<i64> {
     let value = small_value(market, price, qty)?;
     // Both operands are non-negative, and unsigned division takes fewer instructions.
-    let fee = value.checked_mul(fees.highest().into())?.cast_unsigned() / MILLION.cast_unsigned();
+    let fee =
+        value.checked_mul(fees.highest().into())?.cast_unsigned() / u64::from(WHOLE_VALUE.unsigned_abs());
     value.checked_add(fee.cast_signed())
 }
 

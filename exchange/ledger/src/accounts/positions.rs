@@ -79,6 +79,10 @@ impl Contracts {
     /// only order, and a market order that found no price level to trade with. The second kind is marked by a
     /// funding price equal to the cap.
     pub fn reservation(&self, market: &impl Market, order: Exposure, qty: Qty) -> i128 {
+        // Every new and every closed order asks for this.
+        if qty == Qty(0) {
+            return 0;
+        }
         let contract = self
             .get(market.id())
             .filter(|contract| order.limit != REDUCE_ONLY && order.limit < { contract.cap });

@@ -10,7 +10,7 @@
 use crate::FIRST_ACCOUNT;
 use crate::accounts::{Accounts, Holding, HoldingId};
 use exchange_messages::event::RejectReason;
-use exchange_messages::market::Fees;
+use exchange_messages::market::{Fees, fee, small_fee};
 use exchange_messages::terms::Side;
 use exchange_messages::{AccountId, CurrencyId, InstrumentId, Money, Price, Qty};
 
@@ -132,29 +132,6 @@ fn large_value(scale: u64, price: Price, qty: Qty) -> i128 {
     i128::try_from(value).expect("asserted with the limits: the value of an order is an i128")
 }
 
-pub(crate) const MILLION: i64 = 1_000_000;
-
-/// Computes `rate` millionths of `value`. Rounds towards zero, so a rebate never exceeds a fee at the same
-/// rate.
-#[inline(always)]
-pub fn fee(value: i128, rate: i32) -> i128 {
-    let small = i64::try_from(value).ok().and_then(|value| small_fee(value, rate));
-    small.map_or_else(|| large_fee(value, rate), i128::from)
-}
-
-/// Like [`fee`], in 64 bits. Returns `None` on overflow.
-#[inline(always)]
-pub fn small_fee(value: i64, rate: i32) -> Option<i64> {
-    Some(value.checked_mul(rate.into())? / MILLION)
-}
-
-#[cold]
-fn large_fee(value: i128, rate: i32) -> i128 {
-    // Whole millions first, so that no product overflows.
-    let (million, rate) = (i128::from(MILLION), i128::from(rate));
-    value / million * rate + value % million * rate / million
-}
-
 /// The money to reserve for an open buy: its value at the worst price, plus the highest possible fee.
 #[inline(always)]
 pub fn required_funds(market: &impl Market, fees: Fees, limit: Price, qty: Qty) -> i128 {
@@ -169,7 +146,7 @@ pub fn required_funds(market: &impl Market, fees: Fees, limit: Price, qty: Qty) 
 #[cold]
 fn large_funds(scale: u64, fees: Fees, limit: Price, qty: Qty) -> i128 {
     let value = large_value(scale, limit, qty);
-    value + large_fee(value, fees.highest())
+    value + fee(value, fees.highest())
 }
 
 impl Accounts {

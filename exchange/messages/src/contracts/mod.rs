@@ -11,7 +11,7 @@ pub use listing::{ListingError, MAX_DESCRIPTION_LEN, SYMBOL_RESERVED_FOR, descri
 
 use crate::attachment::{AttachmentKind, attachments};
 use crate::event::{EventData, RejectReason};
-use crate::market::{Fees, WHOLE_VALUE};
+use crate::market::{Fees, fee};
 use crate::terms::{Bands, InstrumentTerms, Side};
 use crate::{CurrencyId, InstrumentId, Money, Price, Qty, Symbol};
 use wire::Nanos;
@@ -189,10 +189,7 @@ impl Contract {
     /// currency's smallest unit. The fee is charged on the lesser margin, so that both outcomes cost alike.
     #[must_use]
     pub fn fee(&self, price: Price, qty: Qty, scale: u64, rate: i32) -> Money {
-        let value = value(price.min(self.margin(Side::Sell, price)), qty, scale);
-        let (whole, rate) = (i128::from(WHOLE_VALUE), i128::from(rate));
-        // Whole millions first, so that no product overflows.
-        Money(value / whole * rate + value % whole * rate / whole)
+        Money(fee(value(price.min(self.margin(Side::Sell, price)), qty, scale), rate))
     }
 
     /// What an open order reserves, unless it is reduce-only: the margin and the highest fee at its limit. That also

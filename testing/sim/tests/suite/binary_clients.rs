@@ -38,7 +38,8 @@ fn long_batches_fill_the_rings_by_their_bytes_and_none_is_lost() {
         rings.uncommitted = UncommittedLimit::fixed(56);
         let outcome = run_plan(plan, false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
-        rejected += u64::from(outcome.counts.contains_key("binary client had a request rejected by its gateway"));
+        rejected +=
+            u64::from(outcome.counts.contains_key("binary client had a request rejected by its gateway"));
     }
     assert!(rejected > RUNS / 6, "only {rejected} runs with a full window");
 }

@@ -98,8 +98,10 @@ fn a_host_that_lags_does_not_keep_requesting_the_multicast() {
     let has_third_engine = |plan: &Plan| plan.configuration.nodes_of(Role::Engine).count() >= 3;
     for mut plan in (0..40).map(quiet_plan).filter(has_third_engine).take(3) {
         let nodes = plan.configuration.nodes.iter().enumerate();
-        let slow = nodes.filter(|(_, node)| ["gateway-3", "engine-3", "logger-3"].contains(&node.name.as_str()));
-        let pauses = |(at, _)| (0..PAUSES).map(move |nth| planned(700 + 100 * nth, 90, InjectedFault::Freeze(at)));
+        let slow =
+            nodes.filter(|(_, node)| ["gateway-3", "engine-3", "logger-3"].contains(&node.name.as_str()));
+        let pauses =
+            |(at, _)| (0..PAUSES).map(move |nth| planned(700 + 100 * nth, 90, InjectedFault::Freeze(at)));
         plan.extra_faults = slow.flat_map(pauses).collect();
         let (seed, outcome) = (plan.seed, run_plan(plan, false));
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);

@@ -29,7 +29,7 @@ use wire::Nanos;
 const RECEIVERS: usize = 5;
 /// A stamped new order.
 const FRAME: [u8; 112] = [7; 112];
-/// The most frames that are published and not yet received by all: `rings.uncommitted` of the default configuration.
+/// The most frames that are published and not yet received by all.
 const MAX_AHEAD: u64 = 4_096;
 /// The publisher wakes up after this time, or earlier if a receiver wakes it.
 const WAKE_INTERVAL: Duration = Duration::from_millis(1);

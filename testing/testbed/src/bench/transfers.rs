@@ -79,8 +79,6 @@ pub struct TransfersArgs {
 /// How long the exchange may take for an answer.
 const PATIENCE: Duration = Duration::from_secs(30);
 const METADATA: &[u8; 43] = br#"{"order":"A-2041-77","channel":"shop-app1"}"#;
-/// Disks take long to sync and much at a time, so many frames wait for them.
-pub(super) const RINGS: &str = "[rings]\nuncommitted = 16384\nreorder = 32768\n";
 
 /// A running cluster.
 struct Measured {
@@ -97,10 +95,8 @@ impl Measured {
     ) -> anyhow::Result<Self> {
         let directory = temporary_directory()?;
         let limits = if plan.webs > 0 { crate::wallet::NO_RATE_LIMITS } else { "" };
-        let plan = LocalPlan {
-            more: format!("[log]\ndurability = \"{durability}\"\n{more}\n{RINGS}{limits}"),
-            ..plan
-        };
+        let plan =
+            LocalPlan { more: format!("[log]\ndurability = \"{durability}\"\n{more}\n{limits}"), ..plan };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;
         let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
         cluster.wait_until_ready(shutdown)?;

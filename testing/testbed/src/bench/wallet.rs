@@ -6,7 +6,6 @@
 
 use super::machine::thread_times;
 use super::payers::{Accounts, Demand, Payers, Usage};
-use super::transfers::RINGS;
 use super::{from_seconds, median, temporary_directory};
 use crate::clients::web::HttpConnection;
 use crate::wallet::{self, CLUSTER_NAMES, Coordinators, NO_RATE_LIMITS, Wallets, account_name};
@@ -139,7 +138,7 @@ fn past_balances(wallets: &Wallets, args: WalletArgs) -> anyhow::Result<f64> {
 }
 
 fn plan() -> LocalPlan {
-    let more = format!("[log]\n{RINGS}{NO_RATE_LIMITS}");
+    let more = format!("[log]\n{NO_RATE_LIMITS}");
     LocalPlan { webs: 1, sessions: 1, more, ..LocalPlan::of(Shape::ThreeHosts) }
 }
 

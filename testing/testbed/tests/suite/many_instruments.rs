@@ -4,7 +4,6 @@ use crate::support::{Cluster, binaries};
 use launcher::{LocalCluster, LocalPlan, Shape};
 use std::fmt::Write as _;
 
-/// More than the default `rings.uncommitted` and `rings.reorder` have room for.
 const INSTRUMENTS: usize = 10_000;
 
 fn market() -> String {

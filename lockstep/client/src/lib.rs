@@ -38,8 +38,8 @@ pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Ou
 pub use sbe::markets::{Market, Markets, MarketsRequest, PhaseChange, Tick};
 pub use sbe::orders::{
     CancelOrder, DatedRequest, ExecutionKind, ExecutionReport, IdempotentMassCancel, MassCancel,
-    MassCancelReport, NewOrder, OpenOrdersRequest, OrderStatusRequest, OrderTerms, ReplaceOrder, RequestKind,
-    RequestRejected,
+    MassCancelReport, NewOrder, OpenOrdersRequest, OrderFill, OrderStatusRequest, OrderTerms, OrderUpdate,
+    ReplaceOrder, RequestKind, RequestRejected,
 };
 pub use sbe::quotes::{
     MassQuote, ProtectedInstrument, ProtectionNotice, Quote, QuoteProtection, QuoteReport, RejectedQuote,

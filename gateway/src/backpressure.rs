@@ -1,6 +1,6 @@
 //! Decides when the gateway sheds everyone's new orders because the cluster is falling behind. This module does no I/O.
 //!
-//! The gateway sheds when there is no leader, or when the ring of the hot engine or its successor is nearly full.
+//! The gateway sheds when there is no leader, or when the ring of the hot engine or of every standby is nearly full.
 //! Lesser overloads are [shared among the members](frontend::FairWindow). High and low watermarks keep the
 //! decision from flapping.
 //!
@@ -141,8 +141,7 @@ impl Backpressure {
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq, long: &ExtraSlots) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
         let engine_backlog = self.estimate_backlog(now, self.hot.map(|hot| hot.engine), committed, long);
-        let successor_backlog =
-            self.estimate_backlog(now, self.hot.and_then(|hot| hot.successor), committed, long);
+        let successor_backlog = self.successor_backlog(now, committed, long);
         let (engine_lags, successor_lags) =
             (self.engine.update(engine_backlog), self.successor.update(successor_backlog));
         if successor_lags {
@@ -168,9 +167,19 @@ impl Backpressure {
         }
     }
 
-    /// Estimates an engine's backlog of committed frames, in [slots](wire::slots). While its last report is fresh, frames committed
-    /// since then are assumed to be in flight. Once the report is stale, the engine is assumed to have
-    /// executed nothing since.
+    /// The successor's backlog, or the snapshot writer's if that is a third engine with less. The supervisors then make
+    /// that engine the successor, but they take a second if their leader shares the slow host.
+    #[inline]
+    fn successor_backlog(&self, now: Nanos, committed: Seq, long: &ExtraSlots) -> u64 {
+        let Some(hot) = self.hot else { return 0 };
+        let backlog = |engine| self.estimate_backlog(now, engine, committed, long);
+        let third = hot.snapshot_writer.filter(|node| *node != hot.engine && self.engines.contains_key(node));
+        backlog(hot.successor).min(backlog(third.or(hot.successor)))
+    }
+
+    /// Estimates an engine's backlog of committed frames, in [slots](wire::slots). While its last report is fresh,
+    /// frames committed since then are assumed to be in flight. Once the report is stale, the engine is assumed to
+    /// have executed nothing since.
     #[inline]
     fn estimate_backlog(&self, now: Nanos, engine: Option<NodeId>, committed: Seq, long: &ExtraSlots) -> u64 {
         let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
@@ -305,6 +314,19 @@ mod tests {
     }
 
     #[test]
+    fn a_lagging_successor_rejects_nothing_while_a_third_engine_keeps_up() {
+        const THIRD: NodeId = NodeId(4);
+        let mut backpressure = without_load();
+        backpressure.handle_hot(hot(1, HOT, Some(SUCCESSOR), Some(THIRD)));
+        for (committed, why) in [(Seq(1_150), None), (Seq(1_200), Some(Overload::Successor))] {
+            backpressure.handle_event(Nanos(1), HOT, committed, committed);
+            backpressure.handle_engine_heartbeat(Nanos(1), SUCCESSOR, &present(1_000, true), committed);
+            backpressure.handle_engine_heartbeat(Nanos(1), THIRD, &present(1_100, true), committed);
+            assert_eq!(backpressure.overload_of_short_frames(Nanos(1), committed), why);
+        }
+    }
+
+    #[test]
     fn a_successor_that_takes_over_counts_as_the_hot_engine() {
         let mut backpressure = without_load();
         backpressure.handle_engine_heartbeat(Nanos(1), SUCCESSOR, &present(1_000, true), Seq(1_095));
@@ -435,7 +457,18 @@ mod tests {
         }
 
         fn successor_backlog(&self) -> u64 {
-            self.waiting(self.hot().and_then(|hot| hot.successor))
+            let Some(hot) = self.hot() else { return 0 };
+            let has_reported = |node: &NodeId| {
+                let is_its =
+                    |report| matches!(report, Report::Present(by, ..) | Report::Event(by, _) if by == *node);
+                self.0.iter().any(|step| is_its(step.report))
+            };
+            match hot.snapshot_writer.filter(has_reported) {
+                Some(third) if third != hot.engine => {
+                    self.waiting(hot.successor).min(self.waiting(Some(third)))
+                }
+                _ => self.waiting(hot.successor),
+            }
         }
 
         /// Models the hysteresis: the most recent reading outside the band between the watermarks decides.

@@ -85,9 +85,11 @@ impl Credentials {
 fn await_logged_on(stream: &mut TlsStream) -> io::Result<()> {
     let (mut reader, mut buffer) = (MessageReader::default(), [0; 512]);
     loop {
-        match stream.read(&mut buffer)? {
-            0 => return Err(ErrorKind::UnexpectedEof.into()),
-            length => reader.extend(&buffer[..length]),
+        match stream.read(&mut buffer) {
+            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+            Ok(length) => reader.extend(&buffer[..length]),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
         }
         match reader.poll().map_err(invalid)? {
             Some((head, _)) if head.kind == Kind::LoggedOn => return Ok(()),

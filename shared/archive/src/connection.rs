@@ -132,9 +132,15 @@ fn reject_unsealed(stream: &mut TcpStream, length: [u8; 4]) -> io::Error {
 
 impl Read for Connection {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        match self {
-            Self::Clear(stream) => stream.read(bytes),
-            Self::Sealed(sealed) => sealed.read(bytes),
+        loop {
+            let read = match self {
+                Self::Clear(stream) => stream.read(bytes),
+                Self::Sealed(sealed) => sealed.read(bytes),
+            };
+            // Linux interrupts a read that has a timeout whenever the process is stopped and continued.
+            if !read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::Interrupted) {
+                return read;
+            }
         }
     }
 }

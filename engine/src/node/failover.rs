@@ -13,8 +13,9 @@ use wire::{EngineHeartbeat, Epoch, Nanos, NodeId, Outbound, Seq, Term};
 /// An engine becomes ready when it lags the cluster by at most this many frames.
 const MAX_LAG_TO_BECOME_READY: u64 = 4_096;
 /// A ready engine stays ready until it lags by more than this many frames. The hysteresis keeps a burst from
-/// triggering a failover.
-const MAX_LAG_WHILE_READY: u64 = 32_768;
+/// triggering a failover. It is the sum of the default `rings.engine` and `rings.uncommitted`, so that gateways shed an
+/// overload before any engine gives up its readiness.
+const MAX_LAG_WHILE_READY: u64 = 98_304;
 
 const _: () = assert!(MAX_LAG_TO_BECOME_READY < MAX_LAG_WHILE_READY);
 

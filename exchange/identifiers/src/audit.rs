@@ -3,7 +3,7 @@
 use crate::event::{Effect, IdEvent};
 use crate::ledger::Participants;
 use crate::{IdFile, IdLookup, IdOwner, IdReader};
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use wire::{Outbound, SessionId};
 
 /// After the first `EVENTS_WITHOUT_SAMPLING` events, only one in this many is looked up. A file from another index
@@ -24,7 +24,7 @@ pub struct Audit<F> {
     /// The sessions with a ledger id that was not found. Ids are looked up under the session's current participant,
     /// so a later reassignment of the session explains the miss and clears it. Requests that name their own
     /// participant are recorded under session 0, which is never cleared.
-    lacking_sessions: HashSet<SessionId>,
+    lacking_sessions: BTreeSet<SessionId>,
 }
 
 impl<F: IdFile> Audit<F> {
@@ -36,7 +36,7 @@ impl<F: IdFile> Audit<F> {
             participants,
             events: 0,
             lacks_order_id: false,
-            lacking_sessions: HashSet::new(),
+            lacking_sessions: BTreeSet::new(),
         }
     }
 

@@ -11,8 +11,8 @@ use wire::{Chain, Epoch, FrameError, MAX_MESSAGE_LEN, Position, Seq, prelude};
 
 const HEADER_LEN: usize = 64;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";
-/// The versions of a segment. In version 2, messages may be packed.
-const FORMATS: [u16; 2] = [1, 2];
+/// The versions of a segment. From version 2 on, messages may be packed.
+const FORMATS: [u16; 3] = [1, 2, 3];
 /// Set in the version of a packed message.
 const PACKED: u8 = 0x80;
 const MIN_SEGMENT_LEN: u64 = 4096;

@@ -85,7 +85,7 @@ fn operators_drain_back_up_restore_and_read_the_log() {
 
     assert!(cluster.fail(&format!("rules 2 {OPERATOR}")).contains("do not know rules 2"));
     assert!(cluster.run(&format!("rules 1 {OPERATOR}")).contains("rules version: 1"));
-    assert!(cluster.run(&format!("activate {OPERATOR}")).contains("with revision 3"));
+    assert!(cluster.run(&format!("activate {OPERATOR}")).contains("with revision 4"));
 
     cluster.run("snapshot --patience 60");
     cluster.run("backup --to backup");

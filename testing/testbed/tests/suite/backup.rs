@@ -330,7 +330,7 @@ fn a_backup_and_a_restored_log_are_packed_and_a_saved_seal_still_holds() {
     hosts.console(&format!("log verify data/logger-1/log --expect {seal}"));
     for journal in ["copy/log", "copy/events", "data/logger-1/log", "data/logger-1/events"] {
         let version = std::fs::read(hosts.files(journal, ".seg").last().unwrap()).unwrap()[8];
-        assert_eq!(version, 2, "{journal} is not packed");
+        assert!(version >= 2, "{journal} is not packed");
     }
 }
 

@@ -228,7 +228,7 @@ fn an_interrupted_cluster_leaves_no_process_and_no_port_behind() {
     let next = || lines.recv_timeout(WATCHDOG).expect("the launcher prints a line in time");
     let open = std::iter::repeat_with(next).find(|line| line.contains("takes FIX clients at")).unwrap();
     let address: SocketAddr = open.rsplit(' ').next().unwrap().parse().unwrap();
-    assert_eq!(processes_of(&config).len(), 12, "the launcher and eleven nodes run");
+    assert_eq!(processes_of(&config).len(), 14, "the launcher, eleven nodes and two engines' keepers run");
     let status = Command::new(support::lockstep())
         .args(["status", "--once", "--config"])
         .arg(&config)

@@ -186,7 +186,7 @@ fn files_that_are_no_segment_of_this_journal_are_refused() {
         }
     };
     assert!(refused(&|bytes| bytes[0] = b'X').contains("does not begin"));
-    assert!(refused(&|bytes| bytes[8] = 3).contains("version"));
+    assert!(refused(&|bytes| bytes[8] = 4).contains("version"));
     assert!(refused(&|bytes| bytes[10] = 2).contains("other stream"));
     assert!(refused(&|bytes| bytes[16] ^= 1).contains("another cluster"));
     assert!(refused(&|bytes| bytes[32] ^= 1).contains("name"));

@@ -109,7 +109,7 @@ fn line<'a>(table: &'a str, name: &str, which: usize) -> &'a str {
 fn nothing_is_lost_with_packet_loss_and_a_logger_that_is_partitioned_and_reconnected() {
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(lab) = Lab::up(&["--loggers", "3", "--sessions", "4"]) else { return };
-    assert_eq!(lab.processes().len(), 11, "a process for each node");
+    assert_eq!(lab.processes().len(), 13, "a process for each node, and two engines' keepers");
     assert_eq!(lab.namespaces(), 13, "one for each node, the client and the switch");
 
     lab.must(&["loss", "engine-2", "5%"]);

@@ -136,7 +136,7 @@ impl Backpressure {
         Some(self.engines.get(&self.hot?.engine)?.executed)
     }
 
-    /// The reason to shed new orders now, if any. `long` has the log's recent long frames.
+    /// The reason to shed new orders now, if any. `long` records the sizes of recent frames above 1 KiB.
     #[inline]
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq, long: &ExtraSlots) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
@@ -167,8 +167,9 @@ impl Backpressure {
         }
     }
 
-    /// The successor's backlog, or the snapshot writer's if that is a third engine with less. The supervisors then make
-    /// that engine the successor, but they take a second if their leader shares the slow host.
+    /// The smaller backlog of the two standby engines, the successor and the snapshot writer. One standby that keeps
+    /// up is enough, because the supervisors will make it the successor. Waiting for that change would reject orders
+    /// for up to a second if the supervisors' leader runs on the slow host.
     #[inline]
     fn successor_backlog(&self, now: Nanos, committed: Seq, long: &ExtraSlots) -> u64 {
         let Some(hot) = self.hot else { return 0 };

@@ -58,7 +58,7 @@ pub struct CommittedStream<T> {
     committed: Position,
     pending: VecDeque<(Position, T)>,
     recent_chains: RecentChains,
-    /// The long frames among the uncommitted ones and those in `recent_chains`.
+    /// The extra ring slots charged for frames above 1 KiB, for the uncommitted and the recently committed frames.
     extra_slots: ExtraSlots,
     /// The voters and opening frame of the epoch that this follower joined midway, if it did.
     epoch_info: Option<EpochInfo>,
@@ -224,7 +224,7 @@ impl<T> CommittedStream<T> {
         self.uncommitted() + self.extra_slots.after(self.committed.seq.0) as usize
     }
 
-    /// The long frames among the uncommitted and the remembered commands.
+    /// The extra ring slots charged for frames above 1 KiB, for the uncommitted and the recently committed frames.
     #[must_use]
     pub fn extra_slots(&self) -> &ExtraSlots {
         &self.extra_slots

@@ -67,7 +67,7 @@ pub struct Admission {
     /// The number of the last committed command.
     committed: u64,
     in_flight: WatermarkGauge,
-    /// The long commands in flight. `extra_in_flight` is the sum of their extra slots.
+    /// The extra ring slots charged for uncommitted commands above 1 KiB. `extra_in_flight` is their sum.
     long: ExtraSlots,
     extra_in_flight: u64,
     /// The reason why the cluster is overloaded, if it is.

@@ -6,10 +6,11 @@
 
 use std::collections::VecDeque;
 
-/// The bytes that one slot of a ring stands for.
+/// The memory budget of one ring slot, in bytes.
 pub const SLOT_BYTES: usize = 1 << 10;
 
-/// The slots that a message of `len` bytes uses beyond one for each of its `commands`.
+/// How many extra slots a message of `len` bytes is charged for its size. Each of its `commands` already has one
+/// slot, which covers 1 KiB.
 #[inline]
 #[must_use]
 pub const fn extra_slots(len: usize, commands: u64) -> u64 {

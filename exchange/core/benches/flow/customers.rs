@@ -163,8 +163,8 @@ impl Retail {
         }
     }
 
-    /// Executes [adapted](Self::adapt) commands. With `is_checked`, it panics if a new order is rejected, because the
-    /// flow would then measure something else.
+    /// Executes commands that [`Retail::adapt`] has rewritten. If `is_checked`, it panics when a new order is
+    /// rejected, because the benchmark would then measure rejections.
     pub(crate) fn apply_all(&mut self, commands: &[FlowCommand], is_checked: bool) {
         for (at, command) in commands.iter().enumerate() {
             self.venue.announce(commands, at);

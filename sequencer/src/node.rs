@@ -736,8 +736,9 @@ impl<T: Transport> SequencerNode<T> {
     /// Sequences a `Snapshot` marker if one is due. Engines take the snapshot after executing the marker.
     fn stamp_snapshot_marker(&mut self, now: Nanos, capacity: usize) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(0) };
-        let at = leader.sequencer.position().seq;
-        let Some(why) = leader.snapshots.due(now, at).filter(|_| leader.is_open_stamped && capacity > 0)
+        let (at, batched) = (leader.sequencer.position().seq, leader.sequencer.counters().batched);
+        let Some(why) =
+            leader.snapshots.due(now, at, batched).filter(|_| leader.is_open_stamped && capacity > 0)
         else {
             return Ok(0);
         };
@@ -745,7 +746,7 @@ impl<T: Transport> SequencerNode<T> {
         let at = self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &body, out))?;
         tracing::info!(%at, ?why, "a snapshot is due: its position is stamped");
         if let SequencerState::Leader(leader) = &mut self.state {
-            leader.snapshots.handle_snapshot(now, at.seq);
+            leader.snapshots.handle_snapshot(now, at.seq, batched);
         }
         Ok(1)
     }

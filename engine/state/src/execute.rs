@@ -122,6 +122,7 @@ pub fn execute<M: Executor>(
     .context("cannot start a thread")?;
     let (mut frames, mut flow) = (0, ControlFlow::Continue(()));
     'all: while let Some(batch) = ahead.next_batch() {
+        progress::advance(batch.frames().count() as u64);
         let next = batch.frames().skip(LOOKAHEAD).map(Some).chain(repeat(None));
         for (bytes, next) in batch.frames().zip(next) {
             if let Some(Ok(next)) = next.map(Frame::read_verified) {

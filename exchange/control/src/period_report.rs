@@ -4,6 +4,8 @@
 use crate::trial_balance::{Asset, COLUMNS, Group, Row, TrialBalance};
 use decimals::amount::format;
 use exchange_messages::{AccountId, InstrumentId};
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 use wire::{Nanos, Outbound};
 
@@ -51,7 +53,7 @@ pub struct Question {
 }
 
 /// Whose balance a posting changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Holder {
     /// An account of a participant.
     Account(AccountId),
@@ -61,6 +63,19 @@ pub enum Holder {
     Fees,
     /// The house account that is debited for deposits.
     Bank,
+}
+
+impl Holder {
+    /// The group of a trial balance to which this holder belongs. `name_of` gives an account's name, which a numbered
+    /// account lacks.
+    pub fn group(self, report: &mut TrialBalance, name_of: impl Fn(AccountId) -> Option<String>) -> Group {
+        match self {
+            Self::Account(account) => name_of(account).map_or(Group::Numbered, |name| report.group_of(&name)),
+            Self::Pool(_) => Group::Pools,
+            Self::Fees => Group::Fees,
+            Self::Bank => Group::Bank,
+        }
+    }
 }
 
 /// A change of one balance.
@@ -103,23 +118,58 @@ impl Figures {
 }
 
 /// Sums postings for one [`Question`]. Its memory grows with the number of balances, and not of postings.
+///
+/// `Id` is whatever the caller needs to find a late posting's transaction id.
 #[derive(Debug)]
-pub struct PeriodSums {
+pub struct PeriodSums<Id> {
     question: Question,
-    balances: BTreeMap<(Holder, Asset), Figures>,
-    /// The latest late postings, with their transaction ids.
-    late: VecDeque<(Entry, String)>,
+    balances: HashMap<(Holder, Asset), Figures, FxBuildHasher>,
+    /// The latest late postings.
+    late: VecDeque<(Entry, Id)>,
+    /// Whether [`Self::reconsider`] skips the balances that were not given.
+    is_limited: bool,
 }
 
-impl PeriodSums {
+impl<Id> PeriodSums<Id> {
     /// Begins with all balances at zero.
     #[must_use]
     pub fn new(question: Question) -> Self {
-        Self { question, balances: BTreeMap::new(), late: VecDeque::new() }
+        Self { question, balances: HashMap::default(), late: VecDeque::new(), is_limited: false }
+    }
+
+    /// Adds to a balance as if that amount had been there before the period.
+    pub fn add_opening(&mut self, holder: Holder, asset: Asset, amount: i128) {
+        self.balances.entry((holder, asset)).or_default().opening += amount;
+    }
+
+    /// Ignores all balances from now on except those given so far, and returns the number of those.
+    pub fn limit_to_known(&mut self) -> usize {
+        self.is_limited = true;
+        self.balances.len()
+    }
+
+    /// Takes a posting out of the opening balance that includes it, and counts it at its proper time.
+    pub fn reconsider(&mut self, entry: Entry, id: Id) {
+        match self.balances.get_mut(&(entry.holder, entry.asset)) {
+            Some(figures) => figures.opening -= entry.amount,
+            None if self.is_limited => return,
+            None => self.add_opening(entry.holder, entry.asset, -entry.amount),
+        }
+        self.add(entry, || id);
+    }
+
+    /// The balances at the end of the period, in no particular order.
+    pub fn closing_balances(&self) -> impl Iterator<Item = (Asset, i128)> {
+        self.balances.iter().map(|((_, asset), figures)| (*asset, figures.closing()))
+    }
+
+    /// The ids of the late postings that the report will list.
+    pub fn late_ids(&self) -> impl Iterator<Item = &Id> {
+        self.late.iter().map(|(_, id)| id)
     }
 
     /// Adds the next posting of the log.
-    pub fn add(&mut self, entry: Entry, transaction_id: impl FnOnce() -> String) {
+    pub fn add(&mut self, entry: Entry, transaction_id: impl FnOnce() -> Id) {
         let period = self.question.from.unwrap_or(Nanos(0))..self.question.before.unwrap_or(Nanos(u64::MAX));
         let counts_at =
             entry.value_date.filter(|_| self.question.basis == Basis::ValueDate).unwrap_or(entry.booked);
@@ -144,18 +194,15 @@ impl PeriodSums {
         subject: Subject,
         name_of: impl Fn(AccountId) -> Option<String>,
         describe: impl Fn(Asset) -> (String, u8),
+        transaction_id: impl Fn(&Id) -> String,
     ) -> Report {
         let mut closing = TrialBalance::with_groups(self.question.groups);
         let mut assets = BTreeMap::<Asset, BTreeMap<Group, Figures>>::new();
-        for ((holder, asset), figures) in self.balances {
-            let group = match holder {
-                Holder::Account(account) => {
-                    name_of(account).map_or(Group::Numbered, |name| closing.group_of(&name))
-                }
-                Holder::Pool(_) => Group::Pools,
-                Holder::Fees => Group::Fees,
-                Holder::Bank => Group::Bank,
-            };
+        // The order decides which groups are left out if there are too many.
+        let mut balances: Vec<_> = self.balances.into_iter().collect();
+        balances.sort_unstable_by_key(|(key, _)| *key);
+        for ((holder, asset), figures) in balances {
+            let group = holder.group(&mut closing, &name_of);
             closing.add(asset, group.clone(), figures.closing());
             if (figures.opening, figures.debits, figures.credits, figures.late_postings) != (0, 0, 0, 0) {
                 assets.entry(asset).or_default().entry(group).or_default().add(figures);
@@ -180,7 +227,7 @@ impl PeriodSums {
             }));
         }
         report.period = self.question.from.map(|_| rows);
-        for (entry, transaction_id) in self.late {
+        for (entry, id) in self.late {
             let (Holder::Account(account), Some(value_date)) = (entry.holder, entry.value_date) else {
                 continue;
             };
@@ -189,7 +236,7 @@ impl PeriodSums {
                 seq: entry.seq,
                 booked: iso(entry.booked),
                 value_date: iso(value_date),
-                transaction_id,
+                transaction_id: transaction_id(&id),
                 account: name_of(account).unwrap_or_else(|| account.to_string()),
                 asset,
                 amount: format(entry.amount, decimals),

@@ -12,7 +12,7 @@ const MAX_GROUPS: usize = 1_000;
 const OPERATOR_PREFIXES: [&str; 3] = ["clearing-", "payments-", "to-"];
 
 /// What is counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Asset {
     /// A currency, or an asset that is kept like one.
     Currency(CurrencyId),

@@ -26,6 +26,8 @@ const KEPT: usize = 2;
 /// The `nice` value of the writing thread.
 const NICE: i32 = 15;
 const SUFFIX: &str = ".checkpoint";
+/// Hides a checkpoint from the previous release; see [`Checkpoints::spare_previous_release`].
+const HIDDEN: &str = "next-";
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// The delay before retrying when no logger could be reached.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -49,6 +51,8 @@ pub struct Checkpoints {
     /// The last event included in the most recent checkpoint.
     written: Outbound,
     writing: Option<Writing>,
+    /// The prefix of the names of new checkpoints.
+    prefix: &'static str,
 }
 
 /// A checkpoint that is being written, and then sent to the loggers.
@@ -76,7 +80,25 @@ impl Checkpoints {
             written_at: clock.now(),
             written: Outbound(0),
             writing: None,
+            prefix: "",
         }
+    }
+
+    /// While this is set, the previous release's checkpoints are not deleted, and new ones get names that it ignores. After
+    /// a rollback, it then continues with the checkpoint that matches its own files.
+    pub fn spare_previous_release(&mut self, is_spared: bool) {
+        self.prefix = if is_spared { HIDDEN } else { "" };
+    }
+
+    /// The last events of the checkpoints that the previous release can see, in ascending order.
+    #[must_use]
+    pub fn visible_to_previous_release(&self) -> Vec<Outbound> {
+        self.own().into_iter().filter(|(_, path)| !has_prefix(path, HIDDEN)).map(|(event, _)| event).collect()
+    }
+
+    /// Makes the next checkpoint be written even if no event has arrived since the last one.
+    pub fn invalidate(&mut self) {
+        self.written = Outbound(0);
     }
 
     /// Restores the newest usable local checkpoint, or else one from the loggers, and returns the position of
@@ -144,7 +166,7 @@ impl Checkpoints {
         let Ok(entries) = std::fs::read_dir(&self.directory) else { return Vec::new() };
         let event = |path: PathBuf| {
             let digits = path.file_name()?.to_str()?.strip_suffix(SUFFIX)?;
-            Some((Outbound(digits.parse().ok()?), path))
+            Some((Outbound(digits.trim_start_matches(HIDDEN).parse().ok()?), path))
         };
         let mut all: Vec<_> = entries.filter_map(|entry| event(entry.ok()?.path())).collect();
         all.sort();
@@ -189,9 +211,15 @@ impl Checkpoints {
         is_time && self.writing.as_ref().is_none_or(|writing| writing.thread.is_finished())
     }
 
-    /// Writes and uploads a checkpoint in a background thread, first syncing the `files` that the state
-    /// depends on. A failure is only logged, because the next checkpoint may succeed.
-    pub fn write(&mut self, now: Nanos, position: EventPosition, state: Vec<u8>, files: Vec<PathBuf>) {
+    /// Writes and uploads a checkpoint in a background thread, after `sync` has made the files durable
+    /// on which the state depends. A failure is only logged, because the next checkpoint may succeed.
+    pub fn write(
+        &mut self,
+        now: Nanos,
+        position: EventPosition,
+        state: Vec<u8>,
+        sync: impl FnOnce() -> io::Result<()> + Send + 'static,
+    ) {
         self.written_at = now;
         if position.outbound == self.written {
             return;
@@ -202,7 +230,7 @@ impl Checkpoints {
         let stored = Arc::clone(&is_stored);
         let work = health::inherit(move || {
             lower_priority(NICE);
-            let file = writer.write(&info, &state, &files);
+            let file = writer.write(&info, &state, sync);
             stored.store(true, Ordering::Release);
             file.iter().for_each(|file| writer.send(info.role, file));
         });
@@ -213,7 +241,12 @@ impl Checkpoints {
     }
 
     /// Writes a final local checkpoint at shutdown, blocking until it is done.
-    pub fn write_last(mut self, position: EventPosition, state: impl FnOnce() -> (Vec<u8>, Vec<PathBuf>)) {
+    pub fn write_last(
+        mut self,
+        position: EventPosition,
+        state: impl FnOnce() -> Vec<u8>,
+        sync: impl FnOnce() -> io::Result<()>,
+    ) {
         if let Some(Writing { thread, is_stored }) = self.writing.take() {
             // Wait only for the local write. The upload to the loggers can be slow, and must not delay
             // shutdown.
@@ -222,8 +255,7 @@ impl Checkpoints {
             }
         }
         if position.outbound > self.written {
-            let (state, files) = state();
-            self.writer().write(&self.info(position), &state, &files);
+            self.writer().write(&self.info(position), &state(), sync);
         }
     }
 
@@ -233,7 +265,7 @@ impl Checkpoints {
     }
 
     fn writer(&self) -> Writer {
-        Writer { directory: self.directory.clone(), loggers: self.loggers.clone() }
+        Writer { directory: self.directory.clone(), loggers: self.loggers.clone(), prefix: self.prefix }
     }
 }
 
@@ -241,13 +273,19 @@ impl Checkpoints {
 struct Writer {
     directory: PathBuf,
     loggers: Vec<Peer>,
+    prefix: &'static str,
 }
 
 impl Writer {
     /// Writes a checkpoint to disk and returns its encoded bytes. On failure, logs a warning and returns
     /// `None`.
-    fn write(&self, info: &CheckpointInfo, state: &[u8], files: &[PathBuf]) -> Option<Vec<u8>> {
-        match self.store(info, state, files) {
+    fn write(
+        &self,
+        info: &CheckpointInfo,
+        state: &[u8],
+        sync: impl FnOnce() -> io::Result<()>,
+    ) -> Option<Vec<u8>> {
+        match self.store(info, state, sync) {
             Ok(file) => {
                 tracing::info!(event = %info.event, bytes = file.len(), "checkpoint written");
                 Some(file)
@@ -270,13 +308,18 @@ impl Writer {
         }
     }
 
-    fn store(&self, info: &CheckpointInfo, state: &[u8], files: &[PathBuf]) -> io::Result<Vec<u8>> {
+    fn store(
+        &self,
+        info: &CheckpointInfo,
+        state: &[u8],
+        sync: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<Vec<u8>> {
         let file = encode_checkpoint(info, state)?;
-        files.iter().try_for_each(|path| sync(path))?;
-        write_whole(&self.directory, &format!("{:020}{SUFFIX}", info.event.0), &file)?;
+        sync()?;
+        write_whole(&self.directory, &format!("{}{:020}{SUFFIX}", self.prefix, info.event.0), &file)?;
         let mut names: Vec<_> = std::fs::read_dir(&self.directory)?
             .filter_map(|entry| Some(entry.ok()?.path()))
-            .filter(|path| path.to_string_lossy().ends_with(SUFFIX))
+            .filter(|path| path.to_string_lossy().ends_with(SUFFIX) && has_prefix(path, self.prefix))
             .collect();
         // Keep the most recently written checkpoints, not those with the highest event numbers. After
         // `lockstep recover`, the highest numbers may belong to events that were discarded.
@@ -287,19 +330,6 @@ impl Writer {
     }
 }
 
-/// Syncs a file, or all files of a directory.
-fn sync(path: &Path) -> io::Result<()> {
-    if path.is_dir() {
-        for entry in std::fs::read_dir(path)? {
-            let entry = entry?;
-            if entry.file_type()?.is_file() {
-                std::fs::File::open(entry.path())?.sync_data()?;
-            }
-        }
-        return Ok(());
-    }
-    match std::fs::File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        file => file?.sync_data(),
-    }
+fn has_prefix(path: &Path, prefix: &str) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(prefix.as_bytes()))
 }

@@ -1,7 +1,6 @@
-//! Saves and restores the market's state and the write positions of the candle files.
+//! Saves and restores the market's state.
 
-use crate::candle_store::CandleFile;
-use crate::{Candle, CandleStore, Candles, Market, RecentTrades, Resolution, Trade, TradeStatus};
+use crate::{Candle, Candles, Market, RecentTrades, Resolution, Trade, TradeStatus};
 use exchange_messages::InstrumentId;
 use persist::{Malformed, Persist, Reader, persist, persist_bytes, persist_enum};
 use std::collections::VecDeque;
@@ -10,7 +9,6 @@ persist_enum!(TradeStatus { Done = 1, Corrected = 2, Busted = 3 });
 persist_enum!(Resolution { Second = 0, Minute = 1, FiveMinutes = 2, Hour = 3, Day = 4, Week = 5, Month = 6 });
 persist_bytes!(Candle);
 persist!(Trade { trade, instrument, at, price, qty, taker, standing });
-persist!(CandleFile { written, first, waiting });
 
 type Rings = [VecDeque<Candle>; Resolution::ALL.len()];
 
@@ -51,23 +49,5 @@ impl Market {
         self.books.restore(from)?;
         self.trades.restore(from)?;
         self.candles.restore(from)
-    }
-}
-
-impl CandleStore {
-    /// Saves each file's write position and buffered candles.
-    pub fn save(&self, to: &mut Vec<u8>) {
-        self.files.save(to);
-    }
-
-    /// Restores the state from [`CandleStore::save`]. If the checkpoint came from another node, candles that
-    /// exist only in that node's files are treated as absent.
-    ///
-    /// # Errors
-    /// The bytes are malformed. The store may then be partly restored, and must be discarded.
-    pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
-        from.extend::<((InstrumentId, Resolution), CandleFile)>(&mut self.files)?;
-        self.leave_out_missing();
-        Ok(())
     }
 }

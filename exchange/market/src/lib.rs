@@ -7,20 +7,15 @@
 //!
 //! - Events are applied in order and exactly once, starting at event 1 or where the market was saved.
 //! - Price levels are read directly from [`orders::Books`]; there is no second copy.
-//! - The crate reads no clock, and does I/O only in [`CandleStore`], [`DerivedFile`] and [`archived`].
+//! - The crate reads no clock, and does no I/O.
 
 #![forbid(unsafe_code)]
 
-pub mod archived;
-mod candle_store;
 mod candles;
 mod checkpoint;
-mod derived_file;
 mod market;
 mod trades;
 
-pub use candle_store::CandleStore;
 pub use candles::{Candle, Candles, ClosedCandle, Resolution};
-pub use derived_file::DerivedFile;
 pub use market::{Change, Depth, Limits, Market, removed_contract};
 pub use trades::{RecentTrades, Trade, TradeStatus};

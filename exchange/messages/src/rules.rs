@@ -266,4 +266,8 @@ behaviours! {
     pages_positions_by_contract since 11;
     /// The ITCH feed gives every new instrument the lowest free locate code.
     has_low_locate_codes since 11;
+    /// Web nodes keep a journal of all changes of balances, and delete the history files of release 0.6.0.
+    has_journal_of_balances since 11;
+    /// In the reports, the trades and orders of all contracts share one folder.
+    contracts_share_a_folder since 11;
 }

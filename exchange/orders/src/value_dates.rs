@@ -32,6 +32,12 @@ impl ValueDateTracker {
         self.named.get(&participant).map(|&bits| LedgerRights { bits })
     }
 
+    /// Whether any participant's value dates count.
+    #[must_use]
+    pub fn is_in_use(&self) -> bool {
+        !self.named.is_empty()
+    }
+
     /// Applies the next event, which must not be a drop copy. `sender` is the participant of the event's session.
     ///
     /// Returns the date at which the money that the event moves counts, or `None` if it counts at its log time. A

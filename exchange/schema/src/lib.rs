@@ -33,17 +33,16 @@ impl Schema for ExchangeSchema {
         KNOWN_RULES
     }
 
-    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
+    fn check_request(&self, frame: &Frame<'_>) -> Result<Option<usize>, FrameError> {
         let command = frame.command()?;
-        let is_complete = match command {
-            Command::LedgerBatch(_) => Operations::of(frame.attachments()).is_ok(),
-            Command::MassQuote(_) => QuoteEntry::all_of(frame.attachments()).is_some(),
-            _ => true,
+        let operations = match command {
+            Command::LedgerBatch(_) => Operations::count_in(frame.attachments()).ok(),
+            Command::MassQuote(_) => QuoteEntry::all_of(frame.attachments()).map(|_| 1),
+            _ => Some(1),
         };
-        if !is_complete {
-            return Err(FrameError::Body { kind: frame.header().kind, have: frame.bytes().len() });
-        }
-        Ok(command.kind().from_gateway())
+        let operations =
+            operations.ok_or(FrameError::Body { kind: frame.header().kind, have: frame.bytes().len() })?;
+        Ok(command.kind().from_gateway().then_some(operations))
     }
 
     fn summarize(&self, kind: u8, body: &[u8]) -> Result<CommandSummary, FrameError> {

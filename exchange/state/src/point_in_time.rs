@@ -123,6 +123,7 @@ impl PointInTimeReplay {
                 if position.seq > upto.seq || !moment.includes(position.seq, command.header().timestamp) {
                     break 'log;
                 }
+                progress::advance(1);
                 let is_skipped = self.skipped.contains(&position);
                 match catch_panic(
                     || if is_skipped { replica.skip(&command) } else { replica.apply(&command) },

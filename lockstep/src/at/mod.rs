@@ -60,7 +60,9 @@ impl AtArgs {
                     Some(config) => limits_of(&Configuration::load(config)?),
                     None => Limits::default(),
                 };
-                state_in_log(log, self.time.0, limits)?
+                progress::show("replaying the log", "commands", out, |_| {
+                    state_in_log(log, self.time.0, limits)
+                })?
             }
             None => {
                 state_at_loggers(self.config.as_deref().unwrap_or(Path::new("cluster.toml")), self.time.0)?
@@ -86,7 +88,9 @@ fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange
     let (cluster, limits) = (configuration.cluster_id(), limits_of(&configuration));
     let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
     let last = past.last()?;
-    past.state_at(at, last)?;
+    progress::show("replaying the log", "commands", &mut std::io::sink(), |_| {
+        past.state_at(at, last).map(drop)
+    })?;
     past.take().context("the replay has produced no state")
 }
 

@@ -79,7 +79,9 @@ impl TrialBalanceArgs {
         );
         let needs_postings = self.by_value_date || self.from.or(self.before).is_some() || self.seq.is_some();
         let (report, frame) = if needs_postings {
-            (from_events(&configuration, &question)?, None)
+            let sum =
+                |_: &mut dyn Write| views::trial_balance_from_events(&configuration, &question, &|| true);
+            (progress::show("reading the history", "events", out, sum)?, None)
         } else {
             let replica = state_at_loggers(&self.config, self.at.map_or(Nanos(u64::MAX), |time| time.0))?;
             let (exchange, stamped) = (replica.machine(), replica.stream_state().timestamp());
@@ -117,18 +119,6 @@ impl TrialBalanceArgs {
         );
         Ok(())
     }
-}
-
-#[cfg(feature = "web")]
-fn from_events(configuration: &Configuration, question: &Question) -> anyhow::Result<Report> {
-    web::Ledger::trial_balance_from_events(configuration, question, &|| true)
-}
-
-#[cfg(not(feature = "web"))]
-fn from_events(_: &Configuration, _: &Question) -> anyhow::Result<Report> {
-    anyhow::bail!(
-        "this program was built without web, which such a report needs: build it with its default features"
-    )
 }
 
 fn sum(exchange: &Exchange, groups: Vec<String>) -> TrialBalance {

@@ -72,6 +72,10 @@ impl StatementArgs {
     /// # Errors
     /// The log cannot be executed, or has no such account or currency.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        progress::show("replaying the log", "commands", out, |out| self.replay(out))
+    }
+
+    fn replay(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let limits = match &self.config {
             Some(config) => limits_of(&Configuration::load(config)?),
             None => Limits::default(),

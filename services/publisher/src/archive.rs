@@ -1,16 +1,16 @@
 //! The on-disk copy of a feed, which serves retransmissions too old for the in-memory ring. It uses the
 //! standard ITCH file format of length-prefixed messages, so other tools can read it. Retention can
-//! [remove](market::archived) the oldest messages.
+//! [remove](store::archived) the oldest messages.
 
 use crate::blocks::{Blocks, LENGTH, messages};
 use crate::checksums::Checksums;
 use bus::Session;
 use bus::session::SESSION_LEN;
-use market::DerivedFile;
 use persist::persist;
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
+use store::DerivedFile;
 use wire::Nanos;
 
 /// The offset of every `INDEX_INTERVAL`th message is kept in memory, at 8 bytes each.
@@ -236,7 +236,7 @@ mod tests {
             }
             assert_eq!(archive.offset_before(Nanos(0)), None);
             let offset = archive.offset_before(Nanos(30 * MARK_INTERVAL.0)).expect("there are older ones");
-            market::archived::remove_beginning(&path, offset).expect("they are removed");
+            store::archived::remove_beginning(&path, offset).expect("they are removed");
             assert_eq!(archive.read(1, 30).expect("nothing is there"), Blocks::default());
             assert_eq!(archive.read(30_001, 30).expect("it is read"), numbered(30_001..30_031));
             assert_eq!(archive.read(49_990, 30).expect("it is read"), numbered(49_990..50_001));
@@ -285,7 +285,7 @@ mod tests {
         assert_eq!(archive.read(8_000, 1_100).expect("it is read"), numbered(8_000..9_100));
         archive.checksums.adopt(&path, &mut |_| true).expect("it is read");
         assert_eq!(archive.read(1, 9_099).expect("it is read"), numbered(1..9_100));
-        market::archived::overwrite(&path, &[0xff], 100).expect("it is written");
+        store::archived::overwrite(&path, &[0xff], 100).expect("it is written");
         assert_eq!(archive.read(1, 10).expect("nothing is there"), Blocks::default());
     }
 

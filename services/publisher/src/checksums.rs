@@ -1,7 +1,6 @@
-//! Block checksums of the publisher's feed and candle files. They are stored in the checkpoints, because
-//! other programs read those files and expect their plain format.
+//! Block checksums of the publisher's feed. They are stored in the checkpoints, because other programs read that
+//! file and expect its plain format.
 
-use market::archived;
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -10,6 +9,7 @@ use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use store::archived;
 
 /// The format version of a checkpoint's checksum section.
 const VERSION: u8 = 1;

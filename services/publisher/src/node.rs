@@ -12,8 +12,9 @@ use crate::{Feed, FeedChannel, checkpoint};
 use anyhow::Context;
 use archive::HistoryClient;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::InstrumentId;
 use follower::{Checkpoints, EventPosition, FollowerNode, Received, View};
-use market::{CandleStore, ClosedCandle};
+use market::{Candle, Resolution};
 use node::configuration::FeedFormat;
 use node::{Configuration, Started};
 use orders::Inconsistent;
@@ -28,6 +29,10 @@ const CONNECT: Duration = Duration::from_millis(300);
 /// The offset added to a wide feed's session numbers (`W00000` in a session name), so that consumers cannot
 /// mistake it for an ITCH feed.
 const WIDE_SESSIONS: u32 = 32 * 36_u32.pow(5);
+
+/// The section of a checkpoint in which releases up to 0.6.0 kept the write positions of their candle files. Only web nodes
+/// store candles now, so it is skipped when read, and written empty.
+type CandleFiles = Vec<((InstrumentId, Resolution), (u64, u64, Vec<Candle>))>;
 
 /// The name of the file with all messages of a feed.
 pub(crate) fn feed_file(format: FeedFormat) -> &'static str {
@@ -46,10 +51,6 @@ pub struct PublisherNode {
     /// The collector of FIX market data updates and the channel to the FIX thread, if FIX is enabled.
     fix: Option<(UpdateCollector, UpdateSender)>,
     sessions: Option<SessionSender>,
-    candles: CandleStore,
-    closed_candles: Vec<ClosedCandle>,
-    /// The contracts to evict from `candles`, once their last `closed_candles` are stored.
-    removed_contracts: Vec<exchange_messages::InstrumentId>,
     checksums: Checksums,
     loggers: Vec<Peer>,
     limits: market::Limits,
@@ -78,12 +79,7 @@ enum PublishState {
 impl PublisherNode {
     /// Creates a publisher that has applied no event yet.
     #[must_use]
-    pub fn new(
-        started: &Started,
-        channel: FeedChannel,
-        depth: Option<(DepthFeed, FeedChannel)>,
-        candles: CandleStore,
-    ) -> Self {
+    pub fn new(started: &Started, channel: FeedChannel, depth: Option<(DepthFeed, FeedChannel)>) -> Self {
         let (configuration, limits) = (&started.description, limits(&started.description));
         let format = started.node.publisher.feed_format;
         Self {
@@ -93,9 +89,6 @@ impl PublisherNode {
             checksums: channel.checksums(),
             channel,
             depth,
-            candles,
-            closed_candles: Vec::new(),
-            removed_contracts: Vec::new(),
             loggers: configuration.loggers(),
             limits,
             checkpoints: Some(Checkpoints::of(started, checkpoint::version(format))),
@@ -126,7 +119,7 @@ impl PublisherNode {
         let mut to = Vec::new();
         self.feed.save(&mut to);
         self.time.save(&mut to);
-        self.candles.save(&mut to);
+        CandleFiles::new().save(&mut to);
         self.channel.progress().save(&mut to);
         self.depth.is_some().save(&mut to);
         if let Some((depth, channel)) = &self.depth {
@@ -141,8 +134,7 @@ impl PublisherNode {
         let mut feed = Feed::with_format(&self.limits, self.feed.format);
         feed.restore(from)?;
         let time = from.read()?;
-        let mut candles = CandleStore::open(&self.data.join("candles"))?;
-        candles.restore(from)?;
+        from.read::<CandleFiles>()?;
         let progress = from.read()?;
         let has_depth = from.read::<bool>()?;
         anyhow::ensure!(
@@ -158,7 +150,8 @@ impl PublisherNode {
             }
             None => None,
         };
-        let checksums = Checksums::load(&self.data, from)?;
+        let mut checksums = Checksums::load(&self.data, from)?;
+        checksums.retain(|path, _| *path == self.data.join(feed_file(self.feed.format)));
         from.finish()?;
         self.channel.resume(progress).context("the file of the feed cannot be continued")?;
         if let Some(((depth, channel), (restored, progress))) = self.depth.as_mut().zip(depth) {
@@ -166,7 +159,7 @@ impl PublisherNode {
             *depth = restored;
         }
         self.checksums.set(checksums);
-        (self.feed, self.time, self.candles) = (feed, time, candles);
+        (self.feed, self.time) = (feed, time);
         Ok(())
     }
 
@@ -177,20 +170,20 @@ impl PublisherNode {
             started: started.clone(),
             checksums: self.checksums.clone(),
             feed_file: self.data.join(feed_file(format)),
-            candles: self.data.join("candles"),
             new_feed: Box::new(move || Feed::with_format(&limits, format)),
         }
     }
 
-    /// The files on which a checkpoint relies.
-    fn files(&self) -> Vec<PathBuf> {
-        vec![self.data.join(feed_file(self.feed.format)), self.data.join("candles")]
+    /// Returns a function that syncs the feed's file, on which a checkpoint relies.
+    fn sync_feed(&self) -> impl FnOnce() -> std::io::Result<()> + use<> {
+        let path = self.data.join(feed_file(self.feed.format));
+        move || std::fs::File::open(path)?.sync_data()
     }
 
     /// Writes a final checkpoint at shutdown.
     pub fn close(mut self) {
         if let Some(checkpoints) = self.checkpoints.take() {
-            checkpoints.write_last(self.position, || (self.save(), self.files()));
+            checkpoints.write_last(self.position, || self.save(), self.sync_feed());
         }
     }
 
@@ -218,9 +211,7 @@ impl View for PublisherNode {
     type Error = Inconsistent;
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
-        let Self { feed, closed_candles, .. } = self;
-        let change = feed.apply(event, &mut |candle| closed_candles.push(candle))?;
-        self.removed_contracts.extend(market::removed_contract(event));
+        let change = self.feed.apply(event, &mut |_| {})?;
         if let Some((depths, _)) = &mut self.depth {
             depths.apply(event, &change, &self.feed);
         }
@@ -239,7 +230,7 @@ impl View for PublisherNode {
 
 impl FollowerNode for PublisherNode {
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        let Self { feed, channel, depth, fix, candles, closed_candles, checksums, time, .. } = self;
+        let Self { feed, channel, depth, fix, time, .. } = self;
         let session = feed.session();
         let first_session = if feed.format == FeedFormat::Wide { WIDE_SESSIONS } else { 0 };
         channel.publish(feed.pending_messages(), first_session + session, now)?;
@@ -250,12 +241,6 @@ impl FollowerNode for PublisherNode {
             depths.clear_pending();
         }
         feed.take_limitations().iter().for_each(|limitation| tracing::warn!("{limitation}"));
-        for candle in closed_candles.drain(..) {
-            candles
-                .keep_and(candle, |path, offset, bytes| checksums.append(path, offset, bytes))
-                .context("cannot write the candles to the disk")?;
-        }
-        self.removed_contracts.drain(..).for_each(|contract| candles.evict(contract));
         if self.state == PublishState::Live {
             channel.provide_snapshot(feed.last() + 1, now, || feed.snapshot());
             if let Some((depths, channel)) = depth {
@@ -272,9 +257,9 @@ impl FollowerNode for PublisherNode {
         }
         self.go_live_when_caught_up(received);
         if self.checkpoints.as_ref().is_some_and(|checkpoints| checkpoints.is_due(now, received)) {
-            let (state, files) = (self.save(), self.files());
+            let (state, sync) = (self.save(), self.sync_feed());
             if let Some(checkpoints) = &mut self.checkpoints {
-                checkpoints.write(now, self.position, state, files);
+                checkpoints.write(now, self.position, state, sync);
             }
         }
         Ok(())

@@ -3,13 +3,12 @@
 use crate::Feed;
 use crate::checksums::{Block, Checksums};
 use follower::View;
-use market::{CandleStore, archived};
 use node::Started;
 use orders::Inconsistent;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use store::archived;
 use wire::{Event, Nanos};
-use zerocopy::IntoBytes;
 
 /// How long a scrub pass accumulates damaged blocks between repairs. Repairs are batched because each one
 /// replays the events from the start.
@@ -20,7 +19,6 @@ pub(crate) struct Scrubber {
     pub(crate) started: Started,
     pub(crate) checksums: Checksums,
     pub(crate) feed_file: PathBuf,
-    pub(crate) candles: PathBuf,
     /// Creates an empty feed to replay the events into.
     pub(crate) new_feed: Box<dyn Fn() -> Feed + Send>,
 }
@@ -127,15 +125,7 @@ impl View for Replay<'_> {
     type Error = Inconsistent;
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
-        let Self { scrubber, feed, files } = self;
-        feed.apply(event, &mut |closed| {
-            let path = scrubber.candles.join(CandleStore::file_name(closed.instrument, closed.resolution));
-            files
-                .get_mut(&path)
-                .into_iter()
-                .for_each(|file| file.bytes.extend_from_slice(closed.candle.as_bytes()));
-        })
-        .map(drop)
+        self.feed.apply(event, &mut |_| {}).map(drop)
     }
 
     fn reads_compact_events(&self) -> bool {
@@ -147,25 +137,14 @@ impl View for Replay<'_> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
-    use exchange_messages::InstrumentId;
-    use market::{Candle, ClosedCandle, Resolution};
-    use zerocopy::FromZeros;
 
     #[test]
-    fn a_damaged_file_of_candles_gets_only_the_bytes_that_it_had() {
+    fn a_damaged_file_gets_only_the_bytes_that_it_had() {
         let (directory, checksums) = (tempfile::tempdir().unwrap(), Checksums::default());
-        let (instrument, resolution) = (InstrumentId(1), Resolution::ALL[0]);
-        let candles: Vec<_> = (1..=6_400).map(|trades| Candle { trades, ..Candle::new_zeroed() }).collect();
-        let mut store = CandleStore::open(directory.path()).unwrap();
-        for &candle in &candles {
-            store
-                .keep_and(ClosedCandle { instrument, resolution, candle }, |path, at, bytes| {
-                    checksums.append(path, at, bytes);
-                })
-                .unwrap();
-        }
-        let (path, intact) =
-            (directory.path().join(CandleStore::file_name(instrument, resolution)), candles.as_bytes());
+        let bytes: Vec<u8> = (0..90_000_u32).flat_map(u32::to_le_bytes).collect();
+        let (path, intact) = (directory.path().join("feed.itch"), &bytes[..]);
+        std::fs::write(&path, intact).unwrap();
+        checksums.append(&path, 0, intact);
         let places = [48, 200_000, intact.len() - 1];
         places.iter().for_each(|at| archived::overwrite(&path, &[!intact[*at]], *at as u64).unwrap());
         let damaged = std::fs::read(&path).unwrap();

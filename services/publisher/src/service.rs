@@ -7,12 +7,12 @@ use crate::{ChannelConfig, DepthFeed, FeedChannel, PublisherNode, SnapshotServer
 use anyhow::Context;
 use bus::StreamKind;
 use follower::{Follower, Progress, StatusThread};
-use market::{CandleStore, archived};
 use node::Started;
 use node::process::{StopOnDrop, spawn_essential};
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::thread::JoinHandle;
+use store::archived;
 
 /// Runs a publisher until shutdown is requested.
 ///
@@ -37,15 +37,10 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         let (channel, data, name) = (channel.clone(), data.clone(), node.name.clone());
         let root = configuration.archive.directory.clone();
         node::retention::start(started, kept, move |before| {
-            let candles = data.join("candles");
             if let Some(root) = &root {
                 archived::link(&data, root, &Path::new(&name).join("feed"))?;
-                archived::link(&candles, root, &Path::new(&name).join("candles"))?;
             }
-            if let Some(offset) = channel.offset_before(before) {
-                archived::remove_beginning(&file, offset)?;
-            }
-            CandleStore::remove_before(&candles, before)
+            channel.offset_before(before).map_or(Ok(()), |offset| archived::remove_beginning(&file, offset))
         })?;
     }
 
@@ -54,9 +49,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let snapshots =
         SnapshotServer::open(configuration.listen_address(node, node.address), &snapshot_sources, clock)
             .with_context(|| format!("cannot listen at {} for snapshot requests", node.address))?;
-    let candles = CandleStore::open(&data.join("candles")).context("cannot open the files of the candles")?;
     let depth_channel = depth_channel.map(|channel| (DepthFeed::new(node.levels), channel));
-    let mut publisher = PublisherNode::new(started, channel, depth_channel, candles);
+    let mut publisher = PublisherNode::new(started, channel, depth_channel);
     let fix = FixServer::open(started)?;
     tracing::info!(%group, "publisher up: it publishes once it has applied all past events");
 

@@ -253,6 +253,10 @@ impl Reporter {
         let of_files = self.parts.files.iter().map(|(folder, file)| (*folder, file.strings.clone()));
         of_files.collect::<Vec<_>>().save(to);
         self.record_builder.contracts.save(to);
+        // Release 0.6.0 rejects trailing bytes, but cannot be started once this is set.
+        if self.parts.contracts_share_a_folder {
+            true.save(to);
+        }
     }
 
     /// Loads a checkpoint into a reporter that was created with the store's progress and has not applied any
@@ -274,6 +278,7 @@ impl Reporter {
         if !from.is_empty() {
             self.record_builder.contracts = from.read()?;
         }
+        self.parts.contracts_share_a_folder = !from.is_empty() && from.read()?;
         from.finish()?;
         Ok(())
     }

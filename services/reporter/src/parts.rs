@@ -20,8 +20,9 @@ use crate::long_ids::{LongIds, Strings};
 use crate::records::{AttributedOrder, Record, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
-use exchange_messages::Symbol;
 use exchange_messages::calendar::Date;
+use exchange_messages::event::RulesActivated;
+use exchange_messages::{ExchangeRules, InstrumentId, Symbol};
 use follower::EventPosition;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::collections::{BTreeMap, VecDeque};
@@ -74,6 +75,10 @@ pub(crate) struct Folder {
     pub(crate) day: Date,
     pub(crate) symbol: Option<Symbol>,
 }
+
+/// Stands for the symbol in the folder of all contracts. A venue can have thousands, each with few rows, and a file
+/// costs about as much as a hundred rows.
+const ALL_CONTRACTS: &[u8] = b"_contracts";
 
 /// The bytes of a symbol that are percent-encoded in a folder's name. Stored reports depend on this set.
 const ESCAPED_IN_FOLDERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -282,6 +287,8 @@ pub struct PartWriter {
     work: VecDeque<Work>,
     task: Option<Task>,
     pub(crate) long_ids: LongIds,
+    /// It follows the rules version, so that a replay writes the same files.
+    pub(crate) contracts_share_a_folder: bool,
 }
 
 impl PartWriter {
@@ -306,6 +313,7 @@ impl PartWriter {
             work: VecDeque::new(),
             task: None,
             long_ids: LongIds::default(),
+            contracts_share_a_folder: false,
         }
     }
 
@@ -336,6 +344,8 @@ impl PartWriter {
         if place.outbound == upto.outbound && place != upto {
             return Err(OtherHistory { from, written: upto, found: place.cause });
         }
+        self.contracts_share_a_folder |=
+            event.body().is_some_and(|body: &RulesActivated| { body.rules }.contracts_share_a_folder());
         let day = self.day_of(place, event.header().timestamp);
         if let Some(before) = self.day.replace(day)
             && before.date != day.date
@@ -350,11 +360,20 @@ impl PartWriter {
         Ok(())
     }
 
+    /// The symbol in the name of an instrument's folder.
+    fn folder_of(&self, instrument: InstrumentId, symbol: Option<Symbol>) -> Option<Symbol> {
+        if self.contracts_share_a_folder && instrument.is_contract() {
+            Symbol::new(ALL_CONTRACTS).ok()
+        } else {
+            symbol
+        }
+    }
+
     /// Adds a record of the current event.
     pub fn add(&mut self, record: Record<'_>) {
         let (table, symbol) = match record {
-            Record::Trade(row, _) => (Table::Trades, Some(row.symbol)),
-            Record::Order(row) => (Table::Orders, row.order.symbol),
+            Record::Trade(row, _) => (Table::Trades, self.folder_of(row.instrument, Some(row.symbol))),
+            Record::Order(row) => (Table::Orders, self.folder_of(row.order.instrument, row.order.symbol)),
             Record::Transfer(_) => (Table::Transfers, None),
             Record::Contract(_) => (Table::Contracts, None),
         };

@@ -180,7 +180,7 @@ impl ReporterNode {
     pub fn close(mut self) {
         let checkpoints = self.checkpoints.take().filter(|_| self.reporter.is_idle());
         if let Some(checkpoints) = checkpoints {
-            checkpoints.write_last(self.reporter.position(), || (self.save(), Vec::new()));
+            checkpoints.write_last(self.reporter.position(), || self.save(), || Ok(()));
         }
     }
 
@@ -353,7 +353,7 @@ impl FollowerNode for ReporterNode {
         if is_due && self.reporter.is_idle() {
             let state = self.save();
             if let Some(checkpoints) = &mut self.checkpoints {
-                checkpoints.write(now, self.reporter.position(), state, Vec::new());
+                checkpoints.write(now, self.reporter.position(), state, || Ok(()));
             }
         }
         Ok(())

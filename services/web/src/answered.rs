@@ -7,15 +7,15 @@
 
 use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
-use crate::order_attributes::AttributedTerms;
 use crate::pending::OrderReport;
-use crate::state::{ExchangeState, entered_as};
 use exchange_messages::{ClOrdId, OrderId, Qty};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use views::order_attributes::AttributedTerms;
+use views::state::{ExchangeState, entered_as};
 use wire::{Nanos, Outbound, SessionId};
 
 /// How long a request waits for expected events to reach the state.

@@ -10,7 +10,6 @@ use crate::idempotency::ClOrdIdGenerator;
 use crate::keys::ApiKeys;
 use crate::rate_limit::RateLimiter;
 use crate::router::OrderRouter;
-use crate::state::ExchangeState;
 use cluster::Status;
 use exchange_config::{ExchangeConfiguration as _, WebSettings};
 use follower::Progress;
@@ -18,6 +17,7 @@ use http_common::monitoring::RequestMonitor;
 use node::{Clock, Configuration};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+use views::ExchangeState;
 use wire::NodeId;
 
 /// The state that all request handlers share.

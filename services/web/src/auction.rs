@@ -2,14 +2,11 @@
 //! end.
 
 use crate::json::{Decimals, Side, millis};
-use crate::state::ExchangeState;
-use exchange_messages::auction::Call;
 use exchange_messages::{InstrumentId, Qty, auction};
 use orders::Instrument;
 use serde::Serialize;
-use std::collections::BTreeMap;
 use utoipa::ToSchema;
-use wire::{Event, Nanos};
+use views::ExchangeState;
 
 /// The reason for an auction call phase that ends automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -25,29 +22,16 @@ pub(crate) enum CallReason {
     MarketOrderExtension,
 }
 
-/// The reason and earliest end of each auction call that ends automatically. The actual end time is not
-/// stored, because clients must not learn it.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Calls(pub(crate) BTreeMap<InstrumentId, (u8, Nanos)>);
-
-impl Calls {
-    /// Records or clears an instrument's auction call when its trading phase changes.
-    pub(crate) fn handle_phase(&mut self, instrument: InstrumentId, event: &Event<'_>) {
-        match event.attachments().value::<Call>() {
-            Some(call) => self.0.insert(instrument, (call.reason as u8, call.earliest)),
-            None => self.0.remove(&instrument),
-        };
-    }
-
+impl CallReason {
     /// The reason for an instrument's auction call, and its earliest end in Unix milliseconds.
-    pub(crate) fn of(&self, instrument: InstrumentId) -> (Option<CallReason>, Option<u64>) {
+    pub(crate) fn of(instrument: InstrumentId, state: &ExchangeState) -> (Option<CallReason>, Option<u64>) {
         const REASONS: [(auction::CallReason, CallReason); 4] = [
             (auction::CallReason::VolatilityInterruption, CallReason::VolatilityInterruption),
             (auction::CallReason::RandomEnd, CallReason::RandomEnd),
             (auction::CallReason::PriceExtension, CallReason::PriceExtension),
             (auction::CallReason::MarketOrderExtension, CallReason::MarketOrderExtension),
         ];
-        let Some((code, earliest)) = self.0.get(&instrument) else { return (None, None) };
+        let Some((code, earliest)) = state.calls.0.get(&instrument) else { return (None, None) };
         let reason = REASONS.into_iter().find(|(known, _)| *known as u8 == *code);
         (reason.map(|(_, reason)| reason), Some(millis(*earliest)))
     }
@@ -83,7 +67,7 @@ impl Auction {
         }
         let (id, decimals) = (instrument.terms.instrument, Decimals::of(&instrument.terms));
         let found = state.market.books().indicative(id);
-        let (reason, earliest_end) = state.calls.of(id);
+        let (reason, earliest_end) = CallReason::of(id, state);
         Some(Self {
             price: found.map(|found| decimals.price_text(found.price)),
             matched_quantity: decimals.qty_text(found.map_or(Qty(0), |found| found.matched())),

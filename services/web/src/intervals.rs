@@ -1,7 +1,7 @@
 //! Candle intervals. The 15-minute and 4-hour candles are aggregated from shorter ones on demand.
 
-use crate::corrections::extended;
 use market::{Candle, Resolution};
+use views::corrections::extended;
 use wire::Nanos;
 
 const MINUTE: u64 = 60 * Nanos::SECOND.0;

@@ -2,9 +2,6 @@
 //! floats would round them. Order and trade ids are strings too, because they may exceed the precision of
 //! floats. Times are milliseconds since the Unix epoch.
 
-use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
-use crate::order_attributes::AttributedTerms;
-use crate::state::{ExchangeState, entered_as, unplaced_order};
 use decimals::decimal;
 use exchange_messages::attributes::{OrderAttributes, REDUCE_ONLY, ValueType};
 use exchange_messages::contracts::PositionShrank;
@@ -15,6 +12,9 @@ use market::{Candle, TradeStatus};
 use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
+use views::order_attributes::AttributedTerms;
+use views::state::{ExchangeState, entered_as, unplaced_order};
 use wire::Nanos;
 
 pub(crate) use decimals::amount::format as amount;
@@ -423,7 +423,7 @@ impl Order {
             account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
         };
         order.set_prices(attributed, decimals);
-        order.set_cancel_reason(crate::history::cancel_reason_of(view));
+        order.set_cancel_reason(views::history::cancel_reason_of(view));
         order
     }
 }

@@ -12,24 +12,17 @@
 //! ```
 //!
 //! - `node`: the threads, their shared state (`app`), and the event handler
-//! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state that serves reads, and its
-//!   history
-//! - `contracts`: bounded contracts, their pools and the accounts' positions
-//! - `account_changes`: the history of accounts' statuses, limits and metadata
-//! - `corrections`: the effect of trade busts and corrections on that history
-//! - `commands`: applies the events of each command atomically
-//! - `rebuild`: fetches history that is missing or damaged
+//! - the crate `views`: the state that serves reads, and its history
 //! - `router`: sends requests to the gateways, and recovers a session after a gateway has died
 //! - `pending`, `answered`: requests in flight, and responses whose events have not reached the state yet
 //! - `idempotency`: recognises retried requests
 //! - `deadlines`: dead man's switches
 //! - `api`: routes, fields, responses, errors and the OpenAPI description
-//! - `admin`, `directory`: the operators' API and page, and their data on participants and sessions
-//! - `audit`: writes the audit trail
+//! - `admin`: the operators' API and page
 //! - `feed`: channels and WebSocket connections
 //! - `webhooks`: delivers postings and changes of accounts to participants' URLs
 //! - `rate_limit`, `keys`: rate limits and API keys
-//! - `json`, `intervals`, `ticker`, `auction`: the JSON representation of orders, trades, prices and auctions
+//! - `json`, `intervals`, `ticker`, `auction`, `contracts`, `account_changes`: the JSON representation of the views
 //!
 //! # Invariants
 //! - Everything that this node acknowledges is committed. Gateways report only committed results, and the
@@ -65,41 +58,21 @@ mod answered;
 mod api;
 mod app;
 mod auction;
-mod audit;
-mod checkpoint;
-mod commands;
 mod contracts;
-mod corrections;
 mod deadlines;
-mod directory;
 mod feed;
-mod history;
 mod idempotency;
 mod intervals;
 mod json;
-mod keyring;
 mod keys;
-mod ledger;
 mod listing;
-mod market_buys;
-mod markets;
 mod node;
-mod order_attributes;
-mod order_ids;
 mod pending;
 mod rate_limit;
-mod rebuild;
-mod retention;
 mod router;
-mod scrubber;
-mod state;
 mod ticker;
-mod turnover;
-mod wallet;
 mod webhooks;
 
 pub use crate::node::run;
 pub use admin::admin_openapi;
 pub use api::{openapi, published_openapi};
-pub use ledger::Ledger;
-pub use state::ExchangeState;

@@ -2,13 +2,13 @@
 
 use crate::contracts::ContractInfo;
 use crate::json::{Decimals, Phase, amount, price_limits};
-use crate::state::ExchangeState;
 use exchange_messages::market::Fees;
 use exchange_messages::terms::InstrumentTerms;
 use exchange_messages::{Price, terms};
 use orders::Instrument;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use views::ExchangeState;
 
 /// A price band and its tick size.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -1,6 +1,6 @@
 //! Starts the web node's threads, and applies the committed events to its state.
 //!
-//! One thread applies events, one tracks the cluster's status, one serves public requests, and one serves
+//! One thread applies events, one tracks the cluster's status, one serves public requests, and several serve
 //! authenticated reads. Writes have one or more dedicated threads, so that no other work delays an order. The
 //! admin API has two more.
 
@@ -10,8 +10,6 @@ use crate::api;
 use crate::api::consistency::ConsistentReads;
 use crate::api::wallet::probes::Probes;
 use crate::app::{App, Nodes};
-use crate::checkpoint::VERSION;
-use crate::commands::{CommandBuffer, EventList};
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
@@ -19,15 +17,14 @@ use crate::idempotency::ClOrdIdGenerator;
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::rate_limit::RateLimiter;
-use crate::rebuild::Rebuilder;
 use crate::router::{OrderRouter, SessionConfig, TlsTrust};
-use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
+use axum::http::StatusCode;
 use cluster::Role;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_messages::{EventData, ExchangeEvent, ParticipantId};
-use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
+use follower::{Follower, FollowerNode, Progress, Received, StatusThread, View};
 use http_common::monitoring::RequestMonitor;
 use http_common::server::{ServerLimits, serve_on};
 use node::configuration::GatewayTls;
@@ -36,13 +33,15 @@ use node::{Clock, Configuration, NodeEntry, Shutdown, Started};
 use orders::{Inconsistent, Outcome};
 use secrets::TlsIdentity;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::slice;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::rustls::pki_types::ServerName;
+use views::commands::{CommandBuffer, EventList};
+use views::state::{Applied, limits};
+use views::{ExchangeState, Storage};
 use wire::{Event, Nanos};
 
 /// How often the server threads check for shutdown.
@@ -64,13 +63,11 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     node::client_files::provide(connections, "web.max_connections");
     let keys = read_keys(started)?;
     let shared = Shared::new(started, &keys)?;
-    crate::retention::start(started, &shared.state, &shared.progress)
-        .context("cannot start the thread that removes old history")?;
     let servers = Servers::new(started, &shared, &keys)?;
     let router = servers.open_router(&keys)?;
     let serving = servers.start(keys, router)?;
     let watching = watch_cluster(started, shared.clone())?;
-    let followed = EventHandler::new(started, shared).follow_log(started);
+    let followed = EventHandler::follow_log(started, shared);
     started.shutdown.request();
     for thread in serving {
         anyhow::ensure!(thread.join().is_ok(), "a thread that serves requests has panicked");
@@ -158,8 +155,15 @@ impl<'a> Servers<'a> {
         let public = runtime()?;
         let private =
             (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
-        // Allow only one blocking thread for file I/O, so that one customer's reads cannot use every core.
-        let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
+        // Reads get as many threads as writes, and at least two, so that one long read holds up no other. Long searches of
+        // the history run on further threads, whose number is bounded so that they cannot use every core.
+        let threads = private.len().max(2);
+        let reads = Builder::new_multi_thread()
+            .thread_name("reads")
+            .worker_threads(threads)
+            .max_blocking_threads(threads)
+            .enable_all()
+            .build();
         let reads = reads.context("cannot create the runtime for reads")?;
         let payments = configuration.venue().web.payments.as_ref().filter(|_| keys.trusted.is_some());
         let payments = payments.map(api::funding::Payments::open).transpose()?;
@@ -286,6 +290,17 @@ impl<'a> Servers<'a> {
             .and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot listen at {address} (the node's field `{field}`)"))?;
+        let metrics = self.started.metrics.clone();
+        let readiness = move || {
+            let (status, text) = match metrics.readiness() {
+                Ok(_) => (StatusCode::OK, "ready\n"),
+                // The reason can name files and hosts, so only the address for metrics gives it.
+                Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
+            };
+            std::future::ready((status, text))
+        };
+        // Load balancers ask at the address that they forward to. The route bypasses the rate limits.
+        let router = router.route("/readyz", axum::routing::get(readiness));
         let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();
         tokio::spawn(serve_on(
             handles,
@@ -319,7 +334,7 @@ impl Listener {
     }
 }
 
-/// Creates the empty state. History is stored in the node's data directory if that is writable.
+/// Creates the empty state.
 fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
     let traders = keys.all().map(|key| {
         let participant = key.session.participant;
@@ -332,18 +347,7 @@ fn initial_state(started: &Started, keys: &ApiKeys) -> ExchangeState {
     state.serves_customers = keys.trusted.is_some();
     state.wallet.set_seed(started.token());
     state.wallet.set_cluster(&started.description.name);
-    let directory = started.description.data_of(&started.node).join("history");
-    match std::fs::create_dir_all(&directory) {
-        Ok(()) => {
-            let mut state = state.with_history(directory);
-            state.history.trims_postings = started.description.archive.postings.is_some();
-            state
-        }
-        Err(error) => {
-            tracing::warn!(directory = %directory.display(), %error, "cannot store history: only the last trades, executions and movements can be queried");
-            state
-        }
-    }
+    state
 }
 
 fn server_limits(configuration: &Configuration) -> ServerLimits {
@@ -415,21 +419,6 @@ fn trust(GatewayTls { authority, name }: &GatewayTls) -> anyhow::Result<TlsTrust
     Ok(TlsTrust { connector: secrets::client_config(authority, None)?.into(), name })
 }
 
-/// Sizes the state from the engine's limits. Trades must be kept for as long as the engine can correct them,
-/// because a correction changes balances.
-pub(crate) fn limits(configuration: &Configuration) -> market::Limits {
-    let engine = &configuration.venue().engine;
-    let books = orders::Limits {
-        open_orders: engine.resting_orders + 1,
-        executions: engine.trades,
-        levels: engine.levels,
-        instruments: engine.instruments,
-        sessions: engine.sessions,
-        ..orders::Limits::default()
-    };
-    market::Limits { books, ..market::Limits::default() }
-}
-
 /// Applies committed events to the state, the pending requests and the feed.
 pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
@@ -445,20 +434,19 @@ pub(crate) struct EventHandler {
     pub(crate) outcomes: OutcomeTracker,
     commands: CommandBuffer,
     gathered: EventList,
-    rebuilder: Rebuilder,
-    pub(crate) has_history_due: bool,
-    pub(crate) checkpoints: Checkpoints,
-    /// The directory of the history.
-    pub(crate) files: PathBuf,
+    storage: Storage,
 }
 
 impl EventHandler {
-    fn new(started: &Started, shared: Shared) -> Self {
-        let Started { description: configuration, node, clock, .. } = started;
+    /// Applies events until the process is told to stop. After an error, no final checkpoint is written,
+    /// because the state may be inconsistent.
+    fn follow_log(started: &Started, shared: Shared) -> anyhow::Result<()> {
         let Shared { state, progress, pending, probes, consistent_reads, results, channels, latency, .. } =
             shared;
-        let conflator = FeedConflator::new(&state, *clock);
-        Self {
+        let status = StatusThread::start(started, &progress)?;
+        let (storage, position) = Storage::open(started, &state, &progress)?;
+        let mut handler = Self {
+            conflator: FeedConflator::new(&state, started.clock),
             state,
             pending,
             probes,
@@ -466,67 +454,29 @@ impl EventHandler {
             results,
             channels,
             latency,
-            clock: *clock,
-            progress,
-            conflator,
+            clock: started.clock,
+            progress: progress.clone(),
             outcomes: OutcomeTracker::default(),
             commands: CommandBuffer::default(),
             gathered: EventList::default(),
-            rebuilder: Rebuilder::new(started, limits(configuration)),
-            has_history_due: false,
-            checkpoints: Checkpoints::of(started, VERSION),
-            files: configuration.data_of(node).join("history"),
-        }
-    }
-
-    /// Applies events until the process is told to stop. After an error, no final checkpoint is written,
-    /// because the state may be inconsistent.
-    fn follow_log(mut self, started: &Started) -> anyhow::Result<()> {
-        let progress = self.progress.clone();
-        let status = StatusThread::start(started, &progress)?;
-        let position = self.begin(started, &limits(&started.description));
-        follower::follow(started, &mut Follower::of_node(started, position), &mut self, &progress, status)?;
-        self.close();
+            storage,
+        };
+        follower::follow(
+            started,
+            &mut Follower::of_node(started, position),
+            &mut handler,
+            &progress,
+            status,
+        )?;
+        handler.storage.close();
         Ok(())
-    }
-
-    /// Restores a checkpoint, if there is one, and starts the scrubber. Returns the position of the last
-    /// event that the state includes.
-    fn begin(&mut self, started: &Started, limits: &market::Limits) -> EventPosition {
-        let state = &self.state;
-        let position = self.checkpoints.restore(&mut |from| {
-            let mut restored = state.read().unwrap_or_else(PoisonError::into_inner).empty_copy(limits);
-            restored.restore(from)?;
-            *state.write().unwrap_or_else(PoisonError::into_inner) = restored;
-            Ok(())
-        });
-        let checked = Arc::clone(state);
-        if let Err(error) =
-            follower::start_scrubber(started, move |pace| crate::scrubber::check_all(&checked, pace))
-        {
-            tracing::warn!(%error, "cannot start the thread that checks the history");
-        }
-        position
-    }
-
-    fn save(&self) -> (EventPosition, Vec<u8>) {
-        let mut to = Vec::new();
-        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-        state.save(&mut to);
-        (state.place, to)
-    }
-
-    /// Writes a final checkpoint at shutdown.
-    fn close(self) {
-        let (position, state) = self.save();
-        self.checkpoints.write_last(position, || (state, vec![self.files]));
     }
 
     fn apply_command(&mut self, state: &mut ExchangeState, events: &[Event<'_>]) -> Result<(), Inconsistent> {
         // Nothing is published until the node has caught up. The channels then start with a snapshot.
         let is_current = self.channels.is_current();
         for event in events {
-            let (change, outcome) = state.apply(event)?;
+            let Applied { change, outcome, account_owner, position_owner } = state.apply(event)?;
             let session = event.header().session;
             if outcome != Outcome::Nothing {
                 state.owners_of(session).for_each(|owner| self.conflator.record_log(Topic::Orders(owner)));
@@ -555,19 +505,16 @@ impl EventHandler {
                 .changed()
                 .iter()
                 .for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
-            if let Some(owner) = state.owner_of_changed_account {
+            if let Some(owner) = account_owner {
                 self.conflator.record_log(Topic::Accounts(owner));
             }
-            if let Some(owner) = state.owner_of_changed_position {
+            if let Some(owner) = position_owner {
                 self.conflator.record_log(Topic::Positions(owner));
             }
             if is_current {
                 self.conflator.record(event.header().outbound, &change);
             }
         }
-        self.has_history_due |= state.history.is_due()
-            || state.amendments.has_stale_candles()
-            || state.wallet.indexes().iter().any(|index| index.is_due());
         self.results.record(events, state);
         for event in events {
             self.outcomes.record(event, &self.pending);
@@ -577,42 +524,6 @@ impl EventHandler {
             }
         }
         Ok(())
-    }
-}
-
-/// Writes buffered history records and transfer index entries to disk if they are due, without holding the
-/// state lock during the writes. Also recomputes the candles that a trade bust or correction has made stale.
-pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
-    let pending = state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
-    for mut write in pending {
-        let written = write.write();
-        let mut state = state.write().unwrap_or_else(PoisonError::into_inner);
-        match written {
-            Ok(()) => state.history.handle_written(&write),
-            Err(error) => {
-                tracing::error!(%error, "the history cannot be written: only the last trades, executions and movements can be asked for until this node is started again");
-                return state.stop_using_files();
-            }
-        }
-    }
-    let read = || state.read().unwrap_or_else(PoisonError::into_inner);
-    let runs = read().wallet.indexes().map(|index| index.pending_run());
-    for (at, mut run) in runs.into_iter().enumerate().filter_map(|(at, run)| Some((at, run?))) {
-        let written = run.write();
-        let mut state = state.write().unwrap_or_else(PoisonError::into_inner);
-        let index = &mut state.wallet.indexes_mut()[at];
-        match written {
-            Ok(()) => index.handle_written(run),
-            Err(error) => {
-                tracing::error!(%error, "the index of transfers cannot be written: only the last ones can be asked for until this node is started again");
-                index.stop_using_files();
-            }
-        }
-    }
-    let amendments =
-        Some(read()).filter(|state| state.amendments.has_stale_candles()).map(|state| state.amend_candles());
-    if let Some(amendments) = amendments {
-        state.write().unwrap_or_else(PoisonError::into_inner).amendments = amendments;
     }
 }
 
@@ -645,10 +556,7 @@ impl FollowerNode for EventHandler {
     }
 
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        if self.rebuilder.poll(now, &self.state) {
-            // A rebuild has just replaced history files that the last checkpoint describes. Reset the
-            // checkpoint schedule, so that a new checkpoint is written even if no event follows.
-            self.checkpoints = Checkpoints::of(&self.rebuilder.started, VERSION);
+        if self.storage.poll(now, received) {
             // Notify the subscribers of postings and accounts, who may be waiting for records that were missing
             // before the rebuild.
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
@@ -657,13 +565,6 @@ impl FollowerNode for EventHandler {
             {
                 self.conflator.record_log(topic);
             }
-        }
-        if std::mem::take(&mut self.has_history_due) {
-            write_due(&self.state);
-        }
-        if self.checkpoints.is_due(now, received) {
-            let (position, state) = self.save();
-            self.checkpoints.write(now, position, state, vec![self.files.clone()]);
         }
         let current = self.progress.is_current(now);
         let begins = current && !self.channels.is_current();

@@ -8,13 +8,13 @@
 //! which holds for every attempt. A rejection holds for one attempt only, so rejections are not matched here: each
 //! attempt gets its own from the binary client, which matches responses in order.
 
-use crate::state::ExchangeState;
 use exchange_messages::event::{EventData, OrderStatus, RejectReason};
 use exchange_messages::{ClOrdId, ExchangeEvent, Notional, OrderId, Qty};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::oneshot;
+use views::ExchangeState;
 use wire::event::Event;
 use wire::{Nanos, Outbound, Seq, SessionId};
 

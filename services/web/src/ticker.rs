@@ -2,13 +2,13 @@
 
 use crate::auction::Auction;
 use crate::json::{Decimals, Phase, amount, level, millis};
-use crate::state::ExchangeState;
 use exchange_messages::terms::Side;
 use exchange_messages::{Price, Qty};
 use market::{Candle, Resolution};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::ExchangeState;
 use wire::Nanos;
 
 const HOUR: u64 = 3_600 * Nanos::SECOND.0;
@@ -100,5 +100,5 @@ fn last_day(instrument: &Instrument, now: Nanos, state: &ExchangeState) -> Optio
         candles(Resolution::FiveMinutes, begin, first_hour),
         candles(Resolution::Hour, first_hour, u64::MAX),
     ];
-    parts.into_iter().flatten().reduce(crate::corrections::extended)
+    parts.into_iter().flatten().reduce(views::corrections::extended)
 }

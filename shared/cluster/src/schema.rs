@@ -64,11 +64,12 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
     /// The application's newest rules version in this build. A new log starts with this version.
     fn newest_rules(&self) -> Rules;
 
-    /// Whether gateways may send this command.
+    /// How many operations a gateway's command carries, or `None` if gateways may not send it. A batch has several, and
+    /// takes that much longer to replay.
     ///
     /// # Errors
     /// The command is malformed, so an engine could not decode it.
-    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError>;
+    fn check_request(&self, frame: &Frame<'_>) -> Result<Option<usize>, FrameError>;
 
     /// Whether a gateway passes on a custom service's request with this body while the cluster is
     /// [closed](crate::closure).

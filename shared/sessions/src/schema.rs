@@ -31,10 +31,10 @@ impl Schema for ServiceSchema {
         Rules(self.version.into())
     }
 
-    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
+    fn check_request(&self, frame: &Frame<'_>) -> Result<Option<usize>, FrameError> {
         match frame.header().kind {
-            COMMAND_KIND => protocol::read_command(frame).map(|_| true),
-            kind => Ok(kind == ClusterCommandKind::GatewayOpen as u8),
+            COMMAND_KIND => protocol::read_command(frame).map(|_| Some(1)),
+            kind => Ok((kind == ClusterCommandKind::GatewayOpen as u8).then_some(1)),
         }
     }
 

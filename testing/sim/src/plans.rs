@@ -37,7 +37,7 @@ impl Schema for OldRules {
         Rules(Rules::FLOOR.0 - 1)
     }
 
-    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
+    fn check_request(&self, frame: &Frame<'_>) -> Result<Option<usize>, FrameError> {
         EXCHANGE.dialect.schema.check_request(frame)
     }
 

@@ -30,7 +30,10 @@ impl BackupArgs {
     /// The backup is not complete, or an earlier part of it is missing.
     pub fn run(&self, dialect: Dialect, out: &mut dyn Write) -> anyhow::Result<()> {
         node::args::keep_new_files_private();
-        let taken = backup::take(&Configuration::load_for(dialect, &self.config)?, &self.to, None)?;
+        let configuration = Configuration::load_for(dialect, &self.config)?;
+        let taken = progress::show("copying the log and a snapshot", "", out, |_| {
+            backup::take(&configuration, &self.to, None)
+        })?;
         writeln!(out, "{} {taken}", self.to)?;
         taken.damage.map_or(Ok(()), |damage| Err(anyhow!(damage)))
     }
@@ -74,6 +77,12 @@ impl RestoreArgs {
     /// # Errors
     /// The source is damaged or not usable, a node runs, or the data cannot be written.
     pub fn run(&self, application: &dyn Application, out: &mut dyn Write) -> anyhow::Result<()> {
+        progress::show("checking and replaying the backup", "commands", out, |out| {
+            self.restore(application, out)
+        })
+    }
+
+    fn restore(&self, application: &dyn Application, out: &mut dyn Write) -> anyhow::Result<()> {
         node::args::keep_new_files_private();
         let configuration = Configuration::load_for(application.dialect(), &self.config)?;
         let loggers = if self.accept_loss { self.local_loggers(&configuration)? } else { Vec::new() };

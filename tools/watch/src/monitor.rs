@@ -38,10 +38,19 @@ impl ClusterMonitor {
     /// Processes pending messages, then sleeps briefly. Calls `on_message` with each control message and its
     /// sender.
     pub fn poll(&mut self, on_message: &mut dyn FnMut(NodeId, Message)) -> anyhow::Result<()> {
+        self.receive(on_message)?;
+        std::thread::park_timeout(POLL_PAUSE);
+        Ok(())
+    }
+
+    /// Like [`Self::poll`], but without the pause.
+    ///
+    /// # Errors
+    /// A socket has failed.
+    pub fn receive(&mut self, on_message: &mut dyn FnMut(NodeId, Message)) -> anyhow::Result<()> {
         let now = self.now();
         self.control.poll(now, on_message)?;
         self.board.poll(now)?;
-        std::thread::park_timeout(POLL_PAUSE);
         Ok(())
     }
 

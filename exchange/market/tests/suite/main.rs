@@ -2,5 +2,4 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
-mod candle_store;
 mod candles;

@@ -283,6 +283,18 @@ impl<'a> Operations<'a> {
     /// # Errors
     /// Returns the first problem found.
     pub fn read(bytes: &'a [u8]) -> Result<Self, BatchError> {
+        Self::count(bytes).map(|_| Self(bytes))
+    }
+
+    /// Validates the operations of a batch like [`Self::of`], and counts them.
+    ///
+    /// # Errors
+    /// As for [`Self::read`].
+    pub fn count_in(attachments: Attachments<'_>) -> Result<usize, BatchError> {
+        Self::count(attachments.get(AttachmentKind::Operations).unwrap_or_default())
+    }
+
+    fn count(bytes: &[u8]) -> Result<usize, BatchError> {
         if !(1..=MAX_OPERATIONS_LEN).contains(&bytes.len()) {
             return Err(BatchError::Size);
         }
@@ -294,7 +306,7 @@ impl<'a> Operations<'a> {
                 operation.check_attachments().map_err(at_fault)?;
             }
             if after.is_empty() {
-                return Ok(Self(bytes));
+                return Ok(number);
             }
             rest = after;
         }

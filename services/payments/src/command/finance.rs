@@ -290,7 +290,9 @@ fn book(
 
 fn compare(config: &Path) -> anyhow::Result<ExitCode> {
     let (app, runtime) = connect(config)?;
-    let compared = runtime.block_on(books::compare(&app));
+    let compared = ::progress::show("comparing", "postings", &mut std::io::sink(), |_| {
+        runtime.block_on(books::compare(&app))
+    });
     let summary = compared.map_err(|reason| anyhow::anyhow!(reason))?;
     let mut text: String = summary.differences.iter().map(|difference| format!("{difference}\n")).collect();
     text += &format!("{} postings compared, {} differences\n", summary.postings, summary.differences.len());

@@ -225,8 +225,13 @@ pub async fn run(
     }
     close_settled(database, wallet, now).await?;
     let (mut count, mut found) = (0, Vec::new());
-    loop {
-        let answer = wallet.get(&format!("/v1/wallet/postings?after={position}&limit={PAGE}")).await?;
+    // The key's owner may have millions of postings that are not the service's, so let the wallet skip them.
+    let accounts = house.join(",");
+    let mut has_more = !house.is_empty();
+    while has_more {
+        let answer = wallet
+            .get(&format!("/v1/wallet/postings?after={position}&limit={PAGE}&accounts={accounts}"))
+            .await?;
         let page = answer
             .get("postings")
             .and_then(Json::as_array)
@@ -247,9 +252,8 @@ pub async fn run(
             *sums.entry(format!("{} {}", posting.account, posting.currency)).or_default() += posting.amount;
         }
         position = end.map(|end| end - 1).or(last).unwrap_or(position).max(position);
-        if end.is_some() || next.is_none() {
-            break;
-        }
+        has_more = end.is_none() && next.is_some();
+        ::progress::advance(page.len() as u64);
     }
     for missing in database.run(move |connection| missing_in_wallet(connection, now)).await.map_err(text)? {
         // Before reporting the transfer as missing, look it up in the wallet by its id. An earlier comparison

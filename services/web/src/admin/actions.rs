@@ -5,7 +5,6 @@ use super::operator::Operator;
 use super::submit::{Outcome, Stage};
 use crate::api::fields::Fields;
 use crate::api::{Code, Problem, json};
-use crate::state::ExchangeState;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -19,6 +18,7 @@ use exchange_messages::{AccountId, AccountName, CurrencyId, InstrumentId, Partic
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
 use wire::operators::OperatorAction;
 use wire::{ReasonText, TextError};
 

@@ -5,8 +5,6 @@ use super::reads::{answers, page};
 use super::submit::summarize;
 use crate::api::fields::Fields;
 use crate::api::{Problem, history_unavailable, json};
-use crate::audit::{AuditRecord, Fact, REFUSED};
-use crate::history::{LogKey, LogView};
 use crate::json::millis;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
@@ -15,6 +13,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::audit::{AuditRecord, Fact, REFUSED};
+use views::history::{LogKey, LogView};
 use wire::Nanos;
 
 /// The entries that are read at once.

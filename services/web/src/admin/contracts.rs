@@ -4,7 +4,6 @@ use super::actions::{Action, Context, invalid, price, quantity, requests, text};
 use super::market::{attach_fees, attach_minimum, check_terms, decimals};
 use crate::api::Problem;
 use crate::api::fields::{Fields, Time};
-use crate::contracts::ListedContract;
 use crate::json::Decimals;
 use crate::listing::FeeTier;
 use cluster::AdminCommand;
@@ -12,6 +11,7 @@ use exchange_messages::event::RejectReason;
 use exchange_messages::terms::InstrumentTerms;
 use exchange_messages::{AttachmentKind, CommandKind, InstrumentId, Price, Qty, Symbol, command};
 use serde_json::Value;
+use views::contracts::ListedContract;
 use wire::{AttachmentBuffer, Nanos};
 
 const EXPIRY_TIME: &str = "expiryTime";

@@ -9,12 +9,16 @@ use serde_json::Value;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, Thread};
+use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot, watch as latest};
 use watch::monitor::ClusterMonitor;
 use wire::Nanos;
 
 /// How often an unanswered instruction is resent.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
+/// The pause between two polls. Each answer lets the next instruction be sent, so it is short while any is open.
+const IDLE_PAUSE: Duration = Duration::from_millis(10);
+const BUSY_PAUSE: Duration = Duration::from_micros(200);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
 /// The most non-urgent instructions that may wait for the supervisors. Urgent ones are not limited.
 const MAX_WAITING: usize = 1_024;
@@ -107,7 +111,7 @@ fn run(
 ) -> anyhow::Result<()> {
     let (mut open, mut show_at) = (Vec::<Submission>::new(), Nanos(0));
     while !has_to_stop() {
-        monitor.poll(&mut |_, message| {
+        monitor.receive(&mut |_, message| {
             let (id, verdict) = match message {
                 Message::InstructionAccepted { id, .. } => (id, Ok(())),
                 // Ignore `TooManyPending` and keep resending. Capacity frees up as earlier commands commit.
@@ -142,6 +146,7 @@ fn run(
             show_at = now.saturating_add(STATUS_INTERVAL);
             *view.lock().unwrap_or_else(PoisonError::into_inner) = view_of(&monitor, now);
         }
+        std::thread::park_timeout(if open.is_empty() { IDLE_PAUSE } else { BUSY_PAUSE });
     }
     Ok(())
 }

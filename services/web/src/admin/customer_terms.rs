@@ -5,7 +5,6 @@ use super::actions::{Action, Context, choice, requests};
 use super::customers::ChangeLimits;
 use super::reads::{AccountLimits, limits_of};
 use crate::api::{Problem, json};
-use crate::directory::CUSTOMERS;
 use axum::extract::State;
 use axum::response::Response;
 use cluster::AdminCommand;
@@ -15,6 +14,7 @@ use exchange_messages::{ParticipantId, terms};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::directory::CUSTOMERS;
 
 choice!(
     /// The self-trade prevention mode for a customer's orders that request none.

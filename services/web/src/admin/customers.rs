@@ -3,7 +3,6 @@
 use super::actions::{Action, Context, choice, invalid, quantity, requests, text, units};
 use crate::api::fields::Fields;
 use crate::api::{Problem, keys};
-use crate::directory::CUSTOMERS;
 use cluster::AdminCommand;
 use exchange_config::{ExchangeConfiguration as _, NamedLimits};
 use exchange_control::commands;
@@ -14,6 +13,7 @@ use exchange_messages::strings::AddString;
 use exchange_messages::terms::RiskLimits;
 use exchange_messages::{AccountId, AccountName, CompId, InstrumentId, Money, ParticipantName, terms};
 use serde_json::Value;
+use views::directory::CUSTOMERS;
 use wire::{AttachmentBuffer, Nanos, SessionId};
 
 choice!(

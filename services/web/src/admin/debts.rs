@@ -3,13 +3,13 @@
 use super::Admin;
 use crate::api::json;
 use crate::json::{amount, names};
-use crate::state::ExchangeState;
 use axum::extract::State;
 use axum::response::Response;
 use exchange_messages::{AccountId, CurrencyId, InstrumentId, Qty};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
 
 /// The balances that are still negative after a bust or correction.
 #[derive(Serialize, ToSchema)]

@@ -5,9 +5,6 @@ use super::reads::answers;
 use crate::api::fields::Fields;
 use crate::api::{Code, Format, Problem, csv, json};
 use crate::json::amount;
-use crate::ledger::Ledger;
-use crate::state::ExchangeState;
-use crate::wallet::{Change, scan};
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -16,8 +13,9 @@ use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
 use exchange_messages::CurrencyId;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 use utoipa::ToSchema;
+use views::trial_balance::{trial_balance_from_journal, trial_balance_of};
 use wire::{Nanos, Outbound};
 
 answers! {
@@ -110,51 +108,10 @@ answers! {
     }
 }
 
-/// Sums all balances at one position, which it also returns. The accounts of the configuration, and any shares, are
-/// read at the end in one piece.
-pub(crate) fn trial_balance_of(
-    state: &RwLock<ExchangeState>,
-    groups: Vec<String>,
-    has_shares: bool,
-) -> (TrialBalance, Outbound) {
-    let visit = |report: &mut TrialBalance, state: &ExchangeState, change: Change| {
-        let group = report.group_of(&state.wallet.short_name(change.account));
-        report.sums_mut(Asset::Currency(change.currency), group).change(change.before, change.after);
-    };
-    scan(state, None, &TrialBalance::with_groups(groups), visit, |mut report, state, _| {
-        let ledger = &state.ledger;
-        for ((_, currency), balance) in &ledger.money {
-            report.add(Asset::Currency(*currency), Group::Numbered, *balance);
-        }
-        for (currency, (deposited, fees)) in &ledger.house {
-            report.add(Asset::Currency(*currency), Group::Fees, *fees);
-            report.add(Asset::Currency(*currency), Group::Bank, -deposited);
-        }
-        for (currency, pool) in ledger.contracts.pools() {
-            report.add(Asset::Currency(currency), Group::Pools, pool.0);
-        }
-        if has_shares {
-            for ((account, instrument), position) in &ledger.shares {
-                let is_numbered = ledger.accounts.contains_key(account);
-                let group = if is_numbered {
-                    Group::Numbered
-                } else {
-                    report.group_of(&state.wallet.short_name(*account))
-                };
-                report.add(Asset::Shares(*instrument), group, *position);
-            }
-            for (instrument, deposited) in &ledger.deposited_shares {
-                report.add(Asset::Shares(*instrument), Group::Bank, -deposited);
-            }
-        }
-        (report, state.place.outbound)
-    })
-}
-
 /// Runs [`trial_balance_of`] on a thread that may block.
 pub(super) async fn sum(admin: &Admin, groups: Vec<String>, has_shares: bool) -> (TrialBalance, Outbound) {
     let state = Arc::clone(&admin.app.state);
-    let summed = tokio::task::spawn_blocking(move || trial_balance_of(&state, groups, has_shares)).await;
+    let summed = tokio::task::spawn_blocking(move || trial_balance_of(&state, &groups, has_shares)).await;
     summed.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
@@ -185,16 +142,19 @@ async fn report_of_present(admin: &Admin, groups: Vec<String>) -> Report {
 }
 
 async fn report_of_past(admin: &Admin, question: Question) -> Result<Report, Problem> {
-    /// A report reads the whole log and holds all balances in memory, so only one is made at a time.
+    /// A report may read the whole log, and holds all balances in memory, so only one is made at a time.
     static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
     let turn = TURN.lock().await;
     // The request owns `waiting`, which is dropped if the client disconnects.
     let (app, waiting) = (Arc::clone(&admin.app), Arc::new(()));
     let client = Arc::downgrade(&waiting);
-    let question = Question { seq: Some(question.seq.unwrap_or(app.state().place.outbound)), ..question };
     let made = tokio::task::spawn_blocking(move || {
         let _turn = turn;
-        Ledger::trial_balance_from_events(&app.configuration, &question, &|| client.strong_count() > 0)
+        if let Some(report) = trial_balance_from_journal(&app.state, &app.configuration.name, &question) {
+            return Ok(report);
+        }
+        let question = Question { seq: Some(question.seq.unwrap_or(app.state().place.outbound)), ..question };
+        views::trial_balance_from_events(&app.configuration, &question, &|| client.strong_count() > 0)
     });
     let report = made.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
     report.map_err(|error| {
@@ -265,7 +225,7 @@ pub(super) async fn business(State(admin): State<Arc<Admin>>) -> Response {
     let (balances, _) = sum(&admin, Vec::new(), false).await;
     let totals = [balances.totals(Group::is_customers), balances.totals(|group| *group == Group::Pools)];
     let (state, now) = (admin.app.state(), admin.app.clock.now());
-    let figures = |(id, currency): (&CurrencyId, &crate::ledger::Currency)| {
+    let figures = |(id, currency): (&CurrencyId, &views::ledger::Currency)| {
         let [funds, pools] =
             totals.each_ref().map(|totals| totals.get(&Asset::Currency(*id)).map_or(0, |sums| sums.credit));
         let [trades, volume, fees] = state.ledger.turnover.today(now, *id);

@@ -5,7 +5,6 @@ use super::actions::{Action, Context, requests};
 use crate::api::fields::Fields;
 use crate::api::wallet::holds::{HoldsPage, Paging};
 use crate::api::{Code, Problem};
-use crate::state::ExchangeState;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use cluster::AdminCommand;
@@ -14,6 +13,7 @@ use exchange_messages::event::RejectReason;
 use exchange_messages::{AccountName, Command};
 use exchange_schema::ExchangeAdminCommand;
 use std::sync::Arc;
+use views::ExchangeState;
 use wire::Outbound;
 
 requests! {

@@ -12,11 +12,8 @@ use crate::api::guard::check_rules;
 use crate::api::instrument_list::InstrumentQuery;
 use crate::api::keys::Key;
 use crate::api::{Code, Problem, instrument_if_given, json};
-use crate::directory::Rights;
-use crate::history::Owner;
 use crate::json::{Decimals, TradeState, amount, millis, names};
 use crate::listing::Listing;
-use crate::state::ExchangeState;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::actions::Names;
@@ -30,6 +27,9 @@ use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::directory::Rights;
+use views::history::Owner;
 use wire::Rules;
 
 pub(super) const OVERVIEW: &str = "/admin/v1/overview";
@@ -314,7 +314,7 @@ pub(super) async fn assets(
     let report =
         if has_totals { Some(super::finances::sum(&admin, Vec::new(), false).await.0) } else { None };
     let state = admin.app.state();
-    let asset = |(id, currency): (&exchange_messages::CurrencyId, &crate::ledger::Currency)| {
+    let asset = |(id, currency): (&exchange_messages::CurrencyId, &views::ledger::Currency)| {
         // The three figures must come from one position of the log.
         let summed = |counts: fn(&Group) -> bool| {
             let totals = report.as_ref()?.totals(counts);

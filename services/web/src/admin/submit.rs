@@ -8,7 +8,6 @@ use super::operator::Operator;
 use super::recent::RecentResults;
 use super::rejections::rejected;
 use crate::api::{Code, Problem};
-use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -25,6 +24,7 @@ use exchange_schema::ExchangeSchema;
 use serde::Serialize;
 use std::time::Duration;
 use utoipa::ToSchema;
+use views::ExchangeState;
 use wire::operators::{OperatorAction, Receipt};
 use wire::{Event, Nanos};
 

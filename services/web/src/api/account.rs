@@ -8,12 +8,7 @@ use super::problem::Problem;
 use super::reads::charge_search;
 use super::{Cursor, Format, PageSize, csv, history_unavailable, includes_all, instrument_if_given, json};
 use crate::app::App;
-use crate::history::{
-    AccountMovement, HistoricExecution, LogKey, LogView, MissingHistory, MovementKind, Owner, Page,
-};
 use crate::json::{Fill, Movement, MovementType, amount};
-use crate::state::ExchangeState;
-use crate::wallet::Statement;
 use axum::extract::{RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -23,6 +18,11 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::history::{
+    AccountMovement, HistoricExecution, LogKey, LogView, MissingHistory, MovementKind, Owner, Page,
+};
+use views::wallet::Statement;
 use wire::Nanos;
 
 /// Executions.
@@ -144,7 +144,7 @@ pub(super) fn executions_of(
     let (symbol, order) = (fields.text("symbol")?, fields.id("orderId")?.map(OrderId));
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = Cursor::read(&mut fields)?;
+    let cursor = crate::api::read_cursor(&mut fields)?;
     fields.finish()?;
     let (instrument, log) = {
         let state = app.state();
@@ -229,7 +229,7 @@ pub(crate) fn movements_of(
     let kind = fields.word("type", &TYPES)?;
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = Cursor::read(&mut fields)?;
+    let cursor = crate::api::read_cursor(&mut fields)?;
     let has_all = includes_all(&mut fields)? || trader.is_none();
     fields.finish()?;
     let state = app.state();

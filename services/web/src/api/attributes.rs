@@ -3,8 +3,6 @@
 use super::fields::Fields;
 use super::problem::{Code, Problem};
 use crate::json::Decimals;
-use crate::order_attributes::AttributedTerms;
-use crate::state::ExchangeState;
 use exchange_messages::attributes::{Attribute, Cause, OrderAttributes, Purpose, REDUCE_ONLY, ValueType};
 use exchange_messages::event::RejectReason;
 use exchange_messages::stops::{StopLoss, Trail};
@@ -12,6 +10,8 @@ use exchange_messages::terms::{Side, Terms, TimeInForce};
 use exchange_messages::{Price, Qty, attributes};
 use serde_json::json;
 use utoipa::openapi::{OpenApi, RefOr, Schema};
+use views::ExchangeState;
+use views::order_attributes::AttributedTerms;
 use wire::Rules;
 
 const STOP_LOSS_PRICE: &str = attributes::STOP_LOSS_PRICE.name;

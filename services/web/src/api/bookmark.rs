@@ -12,11 +12,11 @@ use super::fields::whole;
 use super::problem::{Code, Problem};
 use crate::answered::wait_for;
 use crate::app::App;
-use crate::state::ExchangeState;
 use axum::http::header::VARY;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::Response;
 use transit::{Position, Token};
+use views::ExchangeState;
 use wire::Nanos;
 
 const HEADER: HeaderName = HeaderName::from_static("lockstep-bookmark");

@@ -3,10 +3,7 @@
 use super::preview::Fills;
 use super::problem::{Code, Problem};
 use super::refusals;
-use crate::contracts::ListedContract;
 use crate::json::amount;
-use crate::order_attributes::AttributedTerms;
-use crate::state::ExchangeState;
 use exchange_messages::attributes::{REDUCE_ONLY, STOP_LOSS_PRICE};
 use exchange_messages::contracts::rejection_text;
 use exchange_messages::event::RejectReason;
@@ -14,6 +11,9 @@ use exchange_messages::terms::{OrderType, Side, TimeInForce};
 use exchange_messages::{AccountId, ParticipantId, Price, Qty};
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::contracts::ListedContract;
+use views::order_attributes::AttributedTerms;
 use wire::AttachmentBuffer;
 
 /// What an order in a contract would cost and could pay. It counts the estimated fills at their prices, and the
@@ -98,12 +98,10 @@ pub(super) fn estimate(
     let limit = limit.filter(|_| !order.is_reduce_only());
     let reserved = limit.map_or(0, |limit| contract.reservation(side, limit, terms.qty, scale, fees).0);
     if order.is_reduce_only() {
-        let mut reducing = terms.qty.0;
-        state.withheld(account, |_, open, _| {
-            let is_here = { open.terms.instrument } == { terms.instrument };
-            reducing +=
-                if is_here && state.attributes.terms_of(&open).is_reduce_only() { open.leaves.0 } else { 0 };
-        });
+        let open = state.open_orders_within(owner).map(|order| order.view);
+        let here = open.filter(|open| (open.account, open.terms.instrument) == (account, terms.instrument));
+        let reduce_only = here.filter(|open| state.attributes.terms_of(open).is_reduce_only());
+        let reducing = terms.qty.0 + reduce_only.map(|open| open.leaves.0).sum::<u64>();
         if reducing > closable {
             return Err(RejectReason::InsufficientShares);
         }

@@ -6,14 +6,14 @@ use super::fields::{Fields, Time};
 use super::problem::{Code, Problem};
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Decimals, OrderType, SelfTradePrevention, Side, TimeInForce};
-use crate::order_attributes::AttributedTerms;
-use crate::state::ExchangeState;
 use exchange_messages::attributes::OrderAttributes;
 use exchange_messages::terms::{PostOnly, SelfTrade, Terms};
 use exchange_messages::{AccountId, AccountName, Money, ParticipantId, Price, Qty, terms};
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::order_attributes::AttributedTerms;
 use wire::Nanos;
 
 /// A new order.

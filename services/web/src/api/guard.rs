@@ -10,7 +10,6 @@ use super::wallet::position::catch_up;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
-use crate::state::ExchangeState;
 use axum::extract::{FromRef, FromRequestParts, Request, State};
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
@@ -22,6 +21,7 @@ use exchange_messages::keys::{KeyId, Scopes, TokenHash};
 use http_common::server::Peer;
 pub(crate) use http_common::server::bearer_token as token;
 use std::sync::Arc;
+use views::ExchangeState;
 use wire::{Nanos, Rules, SessionId};
 
 /// Security headers of every response.

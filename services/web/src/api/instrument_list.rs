@@ -6,11 +6,12 @@
 use super::fields::Fields;
 use super::problem::Problem;
 use super::{PageSize, instrument};
-use crate::contracts::{ContractState, ListedContract};
-use crate::state::ExchangeState;
+use crate::contracts::ContractState;
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::contracts::ListedContract;
 
 const FIRST_CONTRACT: usize = 1 << 16;
 /// The most contracts in a page without `limit`. Such a page has all other instruments, as released clients expect.
@@ -104,5 +105,61 @@ impl InstrumentQuery {
             page.extend(matches.then_some(*found));
         }
         Ok((page, None))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+    use super::*;
+    use exchange_messages::InstrumentId;
+    use rand::rngs::SmallRng;
+    use rand::{RngExt, SeedableRng};
+    use test_exchange::pair::{Draw, Generator, Pair, WITH_CONTRACTS};
+    use test_exchange::support::{GATEWAY, INCARNATION};
+    use wire::event::{Event, PublishingEngine, set_publisher};
+
+    /// The ids in all pages of a list of instruments.
+    fn listed(state: &ExchangeState, query: &str) -> Vec<InstrumentId> {
+        let (mut ids, mut after) = (Vec::new(), Some("0".to_owned()));
+        while let Some(cursor) = after {
+            let (page, next) = InstrumentQuery::of_lenient(Some(&format!("{query}&after={cursor}")))
+                .unwrap()
+                .page(state)
+                .unwrap();
+            ids.extend(page.iter().map(|found| found.terms.instrument));
+            after = next;
+        }
+        ids
+    }
+
+    #[test]
+    fn lists_page_through_all_instruments() {
+        let (mut state, mut pair) =
+            (ExchangeState::new(&market::Limits::default()), Pair::new(WITH_CONTRACTS, None));
+        let (mut generator, mut random) = (Generator::new().with_contracts(), SmallRng::seed_from_u64(112));
+        let prologue = generator.prologue();
+        for at in 0..20_000 {
+            match prologue.get(at) {
+                Some(command) => pair.apply(GATEWAY, INCARNATION, command).unwrap(),
+                None => {
+                    generator.step(&mut pair, Draw::new(std::array::from_fn(|_| random.random()))).unwrap();
+                }
+            }
+            for bytes in pair.venue.replica.events() {
+                let mut bytes = bytes.to_vec();
+                set_publisher(&mut bytes, PublishingEngine::default());
+                state.apply(&Event::read(&bytes).unwrap()).unwrap();
+            }
+        }
+        let all = state.ledger.contracts.all().iter().map(|it| it.terms.instrument);
+        let (removed, existing): (Vec<_>, Vec<_>) =
+            all.partition(|id| state.ledger.contracts.is_removed(*id));
+        assert!(removed.len() > 3);
+        assert_eq!(listed(&state, "state=removed&limit=2"), removed);
+        assert_eq!(listed(&state, "kind=contract&limit=1"), existing);
+        let spot = listed(&state, "kind=spot");
+        assert!(!spot.is_empty() && spot.iter().all(|id| !id.is_contract()));
+        assert_eq!(listed(&state, "limit=3"), [spot, existing].concat());
     }
 }

@@ -9,7 +9,6 @@ use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::json::millis;
 use crate::router::{LedgerResult, OwnedOperation};
-use crate::state::ExchangeState;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -21,6 +20,7 @@ use exchange_messages::keys::{KeyId, Scopes, TokenHash};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
 use wire::{Nanos, SessionId};
 
 /// An API key.

@@ -17,11 +17,11 @@ use super::problem::{Code, Problem};
 use super::wallet::position::catch_up;
 use super::{Cursor, account, includes_all};
 use crate::app::App;
-use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, LogKey, LogView, Owner, Record};
-use crate::state::ExchangeState;
-use crate::wallet::IDS_PER_POSITION;
 use axum::http::{HeaderMap, StatusCode};
 use exchange_messages::ParticipantId;
+use views::ExchangeState;
+use views::history::{AccountMovement, FinishedOrder, HistoricExecution, LogKey, LogView, Owner, Record};
+use views::wallet::IDS_PER_POSITION;
 
 /// A list that a client can read forwards.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ impl List {
         query: Option<&str>,
     ) -> Result<(), Problem> {
         let mut fields = Fields::of_query(query)?;
-        let Cursor::After(after @ 1..) = Cursor::read(&mut fields)? else { return Ok(()) };
+        let Cursor::After(after @ 1..) = crate::api::read_cursor(&mut fields)? else { return Ok(()) };
         let has_all = matches!(self, Self::Movements(_)) && includes_all(&mut fields)?;
         // Skip the check if the request has a `Lockstep-Bookmark` header, which detects a restore exactly and
         // has been verified already.
@@ -127,10 +127,10 @@ async fn check_reached(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::NO_EXECUTION;
     use exchange_messages::TradeId;
     use std::cell::RefCell;
     use std::future::ready;
+    use views::state::NO_EXECUTION;
     use wire::{Outbound, SessionId};
 
     #[tokio::test]

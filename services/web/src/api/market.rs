@@ -8,7 +8,6 @@ use super::problem::Problem;
 use super::{Cursor, PageSize, history_unavailable, instrument, json};
 use crate::app::App;
 use crate::contracts::ContractState;
-use crate::history::{HistoricTrade, LogKey, Page};
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Trade, levels, millis};
 use crate::listing::Listing;
@@ -24,6 +23,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
+use views::history::{HistoricTrade, LogKey, Page};
 use wire::Nanos;
 
 /// A request for the order book waits while only some of a command's events have been applied to it. After
@@ -233,7 +233,7 @@ pub(super) async fn trades(
     let symbol = Fields::required("symbol", fields.text("symbol")?)?;
     let period = fields.period()?;
     let limit = PageSize::limit(&mut fields)?;
-    let cursor = Cursor::read(&mut fields)?;
+    let cursor = crate::api::read_cursor(&mut fields)?;
     fields.finish()?;
     let (log, decimals) = {
         let state = app.state();

@@ -8,6 +8,7 @@ pub(crate) mod account;
 mod attributes;
 mod batch_parsers;
 pub(crate) mod bodies;
+mod body;
 mod bookmark;
 pub(crate) mod consistency;
 mod contract_orders;
@@ -51,8 +52,6 @@ pub(crate) use queue::{RequestQueue, Subject};
 use crate::app::App;
 use crate::feed;
 use crate::rate_limit::Client;
-use crate::state::ExchangeState;
-use crate::wallet::Cursor;
 use ::orders::Instrument;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::{Request, State};
@@ -70,6 +69,8 @@ use serde::Serialize;
 use std::io;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::wallet::Cursor;
 
 /// The longest message of a WebSocket client, and the size of its read buffer, in bytes.
 pub(crate) const MAX_MESSAGE_LEN: usize = 2 << 10;
@@ -231,15 +232,14 @@ impl PageSize {
     }
 }
 
-impl Cursor {
-    fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        match (fields.id("before")?, fields.id("after")?) {
-            (before, None) => Ok(Self::Before(before.unwrap_or(u64::MAX))),
-            (None, Some(after)) => Ok(Self::After(after)),
-            (Some(_), Some(_)) => {
-                let detail = "give either after, for the oldest records first, or before, for the newest";
-                Err(Problem::rule("after", Code::InvalidField, detail))
-            }
+/// Reads the parameters `before` and `after`.
+fn read_cursor(fields: &mut Fields) -> Result<Cursor, Problem> {
+    match (fields.id("before")?, fields.id("after")?) {
+        (before, None) => Ok(Cursor::Before(before.unwrap_or(u64::MAX))),
+        (None, Some(after)) => Ok(Cursor::After(after)),
+        (Some(_), Some(_)) => {
+            let detail = "give either after, for the oldest records first, or before, for the newest";
+            Err(Problem::rule("after", Code::InvalidField, detail))
         }
     }
 }
@@ -257,12 +257,12 @@ pub(crate) fn includes_all_postings(fields: &mut Fields) -> Result<bool, Problem
 
 /// The response for a failed history read: 410 if retention has removed the data, otherwise 503.
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
-    if crate::history::RemovedHistory::is_cause_of(error) {
+    if views::history::RemovedHistory::is_cause_of(error) {
         return Problem::new(StatusCode::GONE, Code::HistoryRemoved, error.to_string());
     }
-    let detail = if crate::history::MissingHistory::is_cause_of(error) {
+    let detail = if views::history::MissingHistory::is_cause_of(error) {
         "this web node does not have that part of the history yet: retry later, or ask another one"
-    } else if crate::history::Damaged::is_cause_of(error) {
+    } else if views::history::Damaged::is_cause_of(error) {
         "that part of this web node's history is damaged, and is being replaced: retry later, or ask another one"
     } else {
         tracing::error!(%error, "the history cannot be read");

@@ -4,7 +4,6 @@
 use super::guard::Trader;
 use super::reads::charge_search;
 use crate::app::App;
-use crate::history::{FinishedOrder, LogKey, Owner};
 use crate::json::{Order, OrderCopy};
 use exchange_messages::InstrumentId;
 use exchange_messages::event::OrderView;
@@ -13,6 +12,7 @@ use serde::Serialize;
 use std::io;
 use std::ops::Range;
 use utoipa::ToSchema;
+use views::history::{FinishedOrder, LogKey, Owner};
 use wire::Nanos;
 
 /// Distinguishes the two kinds of pagination cursor. A cursor into the open orders is an order id, which is

@@ -14,7 +14,6 @@ use super::problem::{Code, Problem};
 use super::trading::{self, Answer, Answered, Target};
 use super::{Cursor, Format, PageSize, RequestQueue, csv};
 use crate::app::App;
-use crate::history::Owner;
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Order, millis};
 use axum::body::Bytes;
@@ -26,6 +25,7 @@ use serde::Serialize;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::history::Owner;
 
 /// The allowed number of requests in a batch.
 const BATCH: RangeInclusive<usize> = 1..=20;
@@ -319,7 +319,7 @@ pub(crate) fn list_of(
     let filter = fields.word("status", &FILTERS)?.unwrap_or(OrderFilter::Open);
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = Cursor::read(&mut fields)?;
+    let cursor = crate::api::read_cursor(&mut fields)?;
     let symbol = fields.text("symbol")?;
     fields.finish()?;
     let instrument = super::instrument_if_given(&app.state(), symbol.as_deref())?;

@@ -6,14 +6,15 @@ use super::problem::Problem;
 use super::reads::charge_search;
 use super::{PageSize, entry, errors, instrument_if_given, json};
 use crate::app::App;
-use crate::contracts::{ContractPosition, PositionKey, PositionRecord};
-use crate::history::MAX_SEARCHED;
+use crate::contracts::ContractPosition;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use exchange_messages::{AccountId, InstrumentId};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::contracts::{PositionKey, PositionRecord};
+use views::history::MAX_SEARCHED;
 
 /// A page of positions in contracts.
 #[derive(Serialize, ToSchema)]

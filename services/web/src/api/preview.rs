@@ -7,7 +7,6 @@ use super::entry::RequestedOrder;
 use super::problem::Problem;
 use super::refusals;
 use crate::json::{Decimals, amount};
-use crate::state::ExchangeState;
 use exchange::InstrumentChecks;
 use exchange_messages::event::RejectReason;
 use exchange_messages::market::MarketTerms;
@@ -16,6 +15,7 @@ use exchange_messages::{AccountId, ExchangeRules, Money, ParticipantId, Price, Q
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
+use views::ExchangeState;
 use wire::Nanos;
 
 /// The deviation from the last price, in percent, at which a preview includes a warning.

@@ -3,12 +3,12 @@
 use super::problem::{Code, Problem};
 use crate::idempotency;
 use crate::json::{Decimals, amount, price_limits};
-use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{MAX_PRICE, Side, Terms};
 use exchange_messages::{InstrumentId, Price};
 use orders::Instrument;
+use views::ExchangeState;
 use wire::Nanos;
 
 /// The error for a request that the engine rejected. If `instrument` is given, the message includes its tick,

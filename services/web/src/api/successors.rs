@@ -6,11 +6,11 @@ use super::guard::Trader;
 use super::problem::Problem;
 use super::trading::{MAX_SEARCHED, find_finished};
 use crate::app::App;
-use crate::history::{FinishedOrder, LogKey, Owner};
 use crate::json::{CancelReason, Order};
-use crate::state::ExchangeState;
 use exchange_messages::event::{OrderStatus, OrderView};
 use exchange_messages::{ClOrdId, Notional, OrderId, Price, Qty};
+use views::ExchangeState;
+use views::history::{FinishedOrder, LogKey, Owner};
 use wire::SessionId;
 
 /// Whether the order ended in the way that an order with a successor does.

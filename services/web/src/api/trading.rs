@@ -21,13 +21,10 @@ use super::{attributes, contract_orders, instrument, refusals, successors, tradi
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
 use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
-use crate::history::{FinishedOrder, LogKey, OrderUpdate, Owner, cancel_reason_of};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
-use crate::order_attributes::AttributedTerms;
 use crate::pending::{OrderReport, RequestOutcome};
 use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
-use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
 use exchange_config::ExchangeConfiguration as _;
 use exchange_messages::event::RejectReason;
@@ -37,6 +34,9 @@ use exchange_messages::{ClOrdId, InstrumentId, OrderId};
 use smallvec::SmallVec;
 use std::pin::Pin;
 use std::sync::Arc;
+use views::history::{FinishedOrder, LogKey, OrderUpdate, Owner, cancel_reason_of};
+use views::order_attributes::AttributedTerms;
+use views::state::{ExchangeState, ExecutedRequest};
 use wire::{Nanos, SessionId};
 
 /// The most history records scanned when looking up a finished order by id.
@@ -290,7 +290,8 @@ fn find_repeated(
     let Some(key) = key else { return Ok(None) };
     let state = app.state();
     for cl_ord_id in key.cl_ord_ids {
-        if let Some(first) = state.executed.find_repeated(trader.session, cl_ord_id, &is_same)? {
+        if let Some(first) = idempotency::find_repeated(&state.executed, trader.session, cl_ord_id, &is_same)?
+        {
             return Ok(Some(*first));
         }
     }

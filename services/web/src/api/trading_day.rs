@@ -12,8 +12,8 @@ use super::guard::Trader;
 use super::problem::{Code, Problem};
 use crate::answered::wait_for;
 use crate::app::App;
-use crate::state::ExchangeState;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
+use views::ExchangeState;
 use wire::Nanos;
 
 pub(super) const RESPONSE_HEADER: HeaderName = HeaderName::from_static("trading-day");

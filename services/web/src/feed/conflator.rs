@@ -6,7 +6,6 @@ use super::phases::PublishedPhases;
 use super::{Channels, Topic};
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Level, Trade, level, levels, names};
-use crate::state::ExchangeState;
 use crate::ticker::Ticker;
 use exchange_messages::{InstrumentId, Qty};
 use market::{Change, Depth};
@@ -16,6 +15,7 @@ use serde::Serialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
+use views::ExchangeState;
 use wire::{Nanos, Outbound};
 
 /// The levels of each side in a book channel.
@@ -40,6 +40,8 @@ pub(crate) struct FeedConflator {
     phases: PublishedPhases,
     /// The last published book of each instrument whose channels have started.
     published: BTreeMap<InstrumentId, Depth>,
+    /// The trades in the snapshot of each instrument's channel `trades`, newest first.
+    newest_trades: BTreeMap<InstrumentId, Vec<market::Trade>>,
     next: Nanos,
     shared: SharedState,
 }
@@ -59,6 +61,15 @@ struct BookUpdate {
     seq: u64,
     bids: Vec<Level>,
     asks: Vec<Level>,
+}
+
+/// New or changed trades.
+#[derive(Serialize)]
+struct TradesUpdate<'a> {
+    channel: &'static str,
+    seq: u64,
+    symbol: &'a str,
+    trades: Vec<Trade>,
 }
 
 fn text(message: &impl Serialize) -> String {
@@ -81,6 +92,7 @@ impl FeedConflator {
             logs: BTreeSet::new(),
             phases: PublishedPhases::default(),
             published: BTreeMap::new(),
+            newest_trades: BTreeMap::new(),
             next: Nanos(0),
             shared: SharedState { state: Arc::clone(state), clock },
         }
@@ -143,6 +155,7 @@ impl FeedConflator {
             .partition(|id| state.ledger.contracts.is_removed(*id));
         for id in &removed {
             self.published.remove(id);
+            self.newest_trades.remove(id);
             channels.remove_instrument(*id);
         }
         let (settled, rest): (BTreeSet<_>, BTreeSet<_>) =
@@ -168,8 +181,9 @@ impl FeedConflator {
         // the recent trades.
         self.trades.retain(|instrument, _| self.published.contains_key(instrument));
         for (instrument, trades) in std::mem::take(&mut self.trades) {
-            publish_trades(instrument, &trades, seq, state, channels);
-            publish_candles(instrument, seq, state, channels);
+            let newest = self.newest_trades.entry(instrument).or_default();
+            publish_trades(instrument, &trades, newest, seq, state, channels);
+            publish_candles(instrument, seq, state, channels, &self.shared);
         }
         for topic in std::mem::take(&mut self.logs) {
             channels.notify(&channels.channel(topic));
@@ -199,9 +213,10 @@ impl FeedConflator {
             self.trades.remove(&instrument);
             channels.restart(Topic::Book(instrument), seq, book_snapshot(instrument, depth, seq, state));
             let last = trades.remove(&instrument).unwrap_or_default();
+            self.newest_trades.insert(instrument, last.clone());
             channels.restart(Topic::Trades(instrument), seq, trades_snapshot(instrument, last, seq, state));
             for interval in Interval::ALL {
-                let snapshot = candles_snapshot(instrument, interval, seq, state);
+                let snapshot = candles_snapshot(instrument, interval, seq, &self.shared);
                 channels.restart(Topic::Candles(instrument, interval), seq, snapshot);
             }
             channels.restart(Topic::Ticker(instrument), seq, ticker_snapshot(instrument, seq, &self.shared));
@@ -255,28 +270,35 @@ fn trades_snapshot(
     })
 }
 
-/// A snapshot of the last two candles: the current one, and the previous one, which may have just closed.
+/// The last two candles: the current one, and the previous one, which may have just closed.
 /// Older candles are available over HTTP.
+fn candles_text(instrument: InstrumentId, interval: Interval, seq: u64, state: &ExchangeState) -> String {
+    let ((symbol, decimals), resolution) = (names(state, instrument), interval.name());
+    let last = interval.last_two(state.recent_candles(instrument, interval.parts().0));
+    let candles: Vec<_> = last.iter().map(|candle| Bar::of(candle, decimals)).collect();
+    text(
+        &json!({ "channel": "candles", "symbol": symbol, "resolution": resolution, "seq": seq, "candles": candles }),
+    )
+}
+
+/// A snapshot that computes the candles on demand, because most of an instrument's intervals have no subscriber. It may
+/// include trades after `seq`. That does no harm, since the next update replaces whole candles.
 fn candles_snapshot(
     instrument: InstrumentId,
     interval: Interval,
     seq: u64,
-    state: &ExchangeState,
+    shared: &SharedState,
 ) -> SnapshotFn {
-    let (symbol, decimals) = names(state, instrument);
-    let last = interval.last_two(state.recent_candles(instrument, interval.parts().0));
+    let state = Arc::clone(&shared.state);
     Arc::new(move || {
-        let candles: Vec<_> = last.iter().map(|candle| Bar::of(candle, decimals)).collect();
-        let resolution = interval.name();
-        text(
-            &json!({ "channel": "candles", "symbol": symbol, "resolution": resolution, "seq": seq, "candles": candles }),
-        )
+        candles_text(instrument, interval, seq, &state.read().unwrap_or_else(PoisonError::into_inner))
     })
 }
 
 fn publish_trades(
     instrument: InstrumentId,
     trades: &[(Outbound, market::Trade)],
+    newest: &mut Vec<market::Trade>,
     seq: u64,
     state: &ExchangeState,
     channels: &Channels,
@@ -287,25 +309,42 @@ fn publish_trades(
     while let Some(batch @ [.., (last_event, _)]) = batches.next() {
         // A client may subscribe between two batches of trades, so publish each batch with a snapshot that
         // ends at that batch's last trade.
-        let (seq, newest) = match batches.peek() {
-            Some(_) => {
-                (last_event.0, batch.iter().rev().take(SNAPSHOT_TRADES).map(|(_, trade)| *trade).collect())
+        let seq = if batches.peek().is_some() { last_event.0 } else { seq };
+        for (_, trade) in batch {
+            // A bust or correction changes an earlier trade.
+            match newest.iter_mut().find(|known| known.trade == trade.trade) {
+                Some(known) => *known = *trade,
+                None if trade.standing == market::TradeStatus::Done => newest.insert(0, *trade),
+                None => {}
             }
-            None => {
-                (seq, state.market.recent_trades().of(instrument).take(SNAPSHOT_TRADES).copied().collect())
-            }
-        };
+            newest.truncate(SNAPSHOT_TRADES);
+        }
         let update: Vec<_> = batch.iter().map(|(_, trade)| Trade::of(trade, decimals)).collect();
-        let message = json!({ "channel": "trades", "symbol": symbol, "seq": seq, "trades": update });
-        channels.publish(&channel, seq, &text(&message), trades_snapshot(instrument, newest, seq, state));
+        let message = TradesUpdate { channel: "trades", seq, symbol: &symbol, trades: update };
+        channels.publish(
+            &channel,
+            seq,
+            &text(&message),
+            trades_snapshot(instrument, newest.clone(), seq, state),
+        );
     }
 }
 
-fn publish_candles(instrument: InstrumentId, seq: u64, state: &ExchangeState, channels: &Channels) {
+fn publish_candles(
+    instrument: InstrumentId,
+    seq: u64,
+    state: &ExchangeState,
+    channels: &Channels,
+    shared: &SharedState,
+) {
     for interval in Interval::ALL {
         let channel = channels.channel(Topic::Candles(instrument, interval));
-        let snapshot = candles_snapshot(instrument, interval, seq, state);
-        channels.publish(&channel, seq, &snapshot(), snapshot);
+        let snapshot = candles_snapshot(instrument, interval, seq, shared);
+        if channel.has_subscribers() {
+            channels.publish(&channel, seq, &candles_text(instrument, interval, seq, state), snapshot);
+        } else {
+            channels.restart(Topic::Candles(instrument, interval), seq, snapshot);
+        }
     }
 }
 

@@ -26,7 +26,6 @@ pub(crate) use conflator::FeedConflator;
 pub(crate) use subscriber::UPDATES_PER_REQUEST;
 pub(crate) use websocket::serve_client;
 
-use crate::history::Owner;
 use crate::intervals::Interval;
 use channel::{Channel, SnapshotFn};
 use exchange_messages::{InstrumentId, ParticipantId};
@@ -39,6 +38,7 @@ use tokio::sync::Notify;
 use tokio::sync::watch::{Receiver, Sender};
 use transit::Token;
 use update_budget::UpdateBudget;
+use views::history::Owner;
 
 /// The topic of a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,6 +165,10 @@ impl Channels {
     }
 
     fn notify(&self, channel: &Arc<Channel>) {
+        // A client reads a channel after it has subscribed, so a later subscriber misses nothing.
+        if !channel.has_subscribers() {
+            return;
+        }
         self.updated.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(channel));
         self.wakeup.notify_one();
     }

@@ -4,12 +4,12 @@
 use super::order_snapshot::OrderSnapshot;
 use crate::api::wallet::position::history_of;
 use crate::app::App;
-use crate::history::{HistoricExecution, LogKey, OrderUpdate, Owner};
 use crate::json::{Fill, Order, OrderCopy};
-use crate::state::ExchangeState;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;
+use views::ExchangeState;
+use views::history::{HistoricExecution, LogKey, OrderUpdate, Owner};
 
 /// The most changes in one update.
 const MAX_CHANGES: u64 = 200;

@@ -6,12 +6,12 @@ use super::{Channels, Topic};
 use crate::auction::CallReason;
 use crate::contracts::ContractState;
 use crate::json::Phase;
-use crate::state::ExchangeState;
 use exchange_messages::{InstrumentId, Symbol};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use views::ExchangeState;
 
 /// The phase of an instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -66,7 +66,7 @@ impl PublishedPhases {
     ) -> Vec<InstrumentPhase> {
         let changed = |id| {
             let instrument = state.orders.instrument(id)?;
-            let (reason, earliest_end) = state.calls.of(id);
+            let (reason, earliest_end) = CallReason::of(id, state);
             let (symbol, phase) = (instrument.terms.symbol, instrument.phase().into());
             let contract_state = state.ledger.contracts.get(id).map(ContractState::of);
             let now = InstrumentPhase { symbol, phase, reason, earliest_end, contract_state };

@@ -3,11 +3,12 @@
 
 use crate::api::wallet::position::history_of;
 use crate::app::App;
-use crate::contracts::{ContractPosition, PositionKey, PositionRecord};
-use crate::history::LogKey;
+use crate::contracts::ContractPosition;
 use exchange_messages::ParticipantId;
 use serde_json::{Value, json};
 use std::io;
+use views::contracts::{PositionKey, PositionRecord};
+use views::history::LogKey;
 use wire::Outbound;
 
 /// The most positions in one message, so that it fits a connection's write buffer.

@@ -1,14 +1,15 @@
 //! The channels `postings` and `accounts`: every change in a participant's accounts. Updates are read from the
 //! participant's history logs, so a client can resume from any position that is still retained.
 
-use crate::account_changes::ChangeLog;
+use crate::account_changes::ChangePage;
 use crate::api::wallet::answers::entry_views;
 use crate::api::wallet::position::history_of;
 use crate::app::App;
-use crate::wallet::Statement;
 use exchange_messages::ParticipantId;
 use serde_json::json;
 use std::io;
+use views::account_changes::ChangeLog;
+use views::wallet::Statement;
 use wire::Outbound;
 
 /// The most postings or changes in one message. It can be exceeded, because those at the same log position
@@ -71,7 +72,7 @@ pub(super) fn next_account_update(
             json!({ "channel": "accounts", "seq": last, "history": history, "changes": [] }).to_string();
         return Ok(LedgerUpdate { text: Some(text), seen: last, has_more: false });
     };
-    let page = log.after(app, Outbound(seen), MAX_RECORDS as u64)?;
+    let page = ChangePage::after(&log, app, Outbound(seen), MAX_RECORDS as u64)?;
     let (newest, changes): (_, Vec<_>) =
         (page.last.0, page.changes.iter().map(|(_, change)| change).collect());
     let text = (!changes.is_empty()).then(|| {

@@ -12,7 +12,6 @@ use crate::api::fields::Fields;
 use crate::api::wallet::position::{check_not_lost, read_history};
 use crate::api::{Code, Problem, Trader, history_unavailable, includes_all_postings, instrument};
 use crate::app::App;
-use crate::history::Owner;
 use crate::intervals::Interval;
 use crate::json::OrderCopy;
 use crate::rate_limit::Client;
@@ -24,6 +23,7 @@ use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 use transit::Token;
+use views::history::Owner;
 
 /// The most subscriptions of a connection.
 const MAX_SUBSCRIPTIONS: usize = 64;
@@ -483,9 +483,9 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::ExchangeState;
     use exchange_messages::event::EpochStarted;
     use serde_json::{Value, json};
+    use views::ExchangeState;
     use wire::command::AdoptedHistory;
     use wire::event::{EventMetadata, PublishingEngine, set_publisher, write};
     use wire::{

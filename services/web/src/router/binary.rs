@@ -8,7 +8,6 @@ use super::doubts::{Attempt, Doubts};
 use super::report::{LedgerOutcome, LedgerReport, LedgerResult, ReportedBalance};
 use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
-use crate::order_attributes::AttributedTerms;
 use crate::pending::{OrderReport, PendingRequests, RequestOutcome};
 use client::{
     Answer, AttributeValue, AttributedOrder, AttributedReplace, CancelOrder, Client, Config, Error,
@@ -21,6 +20,7 @@ use exchange_messages::terms::MassScope;
 use exchange_messages::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Qty};
 use std::sync::Arc;
 use std::time::Duration;
+use views::order_attributes::AttributedTerms;
 use wire::{Seq, SessionId};
 
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].

@@ -1,9 +1,9 @@
 //! Requests about orders, as the router sends them.
 
-use crate::order_attributes::AttributedTerms;
-use crate::order_ids::LongId;
 use exchange_messages::terms::{Side, Trading};
 use exchange_messages::{AccountId, ClOrdId, InstrumentId, Money, OrderId};
+use views::order_attributes::AttributedTerms;
+use views::order_ids::LongId;
 use wire::Nanos;
 
 /// A request with its ClOrdID.

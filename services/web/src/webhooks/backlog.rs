@@ -1,11 +1,11 @@
 //! The metrics that show how far each webhook receiver is behind. Their only label is the receiver's name,
 //! which the operator has chosen.
 
-use crate::history::LogView;
-use crate::wallet::Positioned;
 use node::metrics::{Counter, Gauge, Metrics};
 use prometheus_client::metrics::family::Family;
 use std::io;
+use views::history::LogView;
+use views::wallet::Positioned;
 use wire::{Nanos, Outbound};
 
 type ByWebhook<M> = Family<[(&'static str, String); 1], M>;

@@ -1,11 +1,11 @@
 //! The last position that a webhook receiver has acknowledged. The cursor's file is not fsynced, because a
 //! stale or lost cursor only causes duplicate deliveries.
 
-use crate::account_changes::ChangeLog;
-use crate::history::LogView;
-use crate::wallet::{Positioned, Statement};
 use std::io;
 use std::path::Path;
+use views::account_changes::ChangeLog;
+use views::history::LogView;
+use views::wallet::{Positioned, Statement};
 use wire::{Nanos, Outbound};
 
 /// A log position and its time. The time disambiguates it, because a restored cluster reuses positions, but

@@ -3,14 +3,12 @@
 
 use super::backlog::{Backlog, ReceiverMetrics};
 use super::cursor::Cursor;
-use super::messages::{Webhook, WebhookData, WebhookType};
+use super::messages::{BATCH, BatchedWebhook, Webhook, WebhookBatch, WebhookData, WebhookType};
 use super::receivers::Receiver;
-use crate::account_changes::{AccountChange, ChangeLog};
+use crate::account_changes::{AccountChange, ChangePage};
 use crate::api::wallet::answers::{PostingView, entry_views};
 use crate::app::App;
 use crate::feed::Topic;
-use crate::history::History;
-use crate::wallet::Statement;
 use backon::{BackoffBuilder, ExponentialBuilder};
 use http_common::client::HttpClient;
 use serde_json::json;
@@ -20,6 +18,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
+use views::account_changes::ChangeLog;
+use views::history::History;
+use views::wallet::Statement;
 use wire::{Nanos, Outbound};
 
 /// The approximate number of postings per page. The cursor is saved after each page, so a killed node
@@ -133,11 +134,20 @@ impl Delivery {
     /// Sends the next page of messages. Returns whether there may be more.
     async fn send_page(&self) -> io::Result<bool> {
         let Page(positions) = self.read_page()?;
-        let mut unstored = None;
+        let (mut unstored, mut batch) = (None, Vec::new());
         for (&position, (at, messages)) in &positions {
             let cursor = Cursor { position, at: *at };
-            for message in messages {
-                self.deliver(cursor, message, &mut unstored).await;
+            let messages = messages.iter().map(|message| self.describe(cursor, message));
+            if self.receiver.takes_batches {
+                batch.extend(messages);
+                if positions.last_key_value().is_some_and(|(last, _)| position < *last) {
+                    continue;
+                }
+                self.deliver_batch(&batch).await;
+            } else {
+                for BatchedWebhook { id, message } in messages {
+                    self.deliver(&id, position.0, json!(message).to_string(), &mut unstored).await;
+                }
             }
             self.acknowledged.send_replace(Some(position));
             unstored = Some(cursor);
@@ -159,7 +169,8 @@ impl Delivery {
         self.acknowledged.send_replace(Some(after));
         // At each position the changes of accounts come first, so that a receiver knows an account before its
         // first posting.
-        let (mut page, changes) = (Page::default(), changes.after(&self.app, after, PAGE_LEN as u64)?);
+        let (mut page, changes) =
+            (Page::default(), ChangePage::after(&changes, &self.app, after, PAGE_LEN as u64)?);
         for (at, change) in changes.changes {
             let messages = page.messages(Outbound(change.seq), at);
             match messages.last_mut() {
@@ -210,12 +221,9 @@ impl Delivery {
         Ok(entries.has_more.then_some(entries.last))
     }
 
-    /// Sends one message, retrying until the receiver acknowledges it. `unstored` is the cursor of the
-    /// earlier messages that were acknowledged but not yet saved to disk. It is saved on the first failure,
-    /// since the retries may take long.
-    async fn deliver(&self, cursor: Cursor, message: &Message, unstored: &mut Option<Cursor>) {
-        let (Receiver { name, participant, url, signer, .. }, cluster) =
-            (&self.receiver, &self.app.configuration.name);
+    /// A message's id and body.
+    fn describe<'a>(&'a self, cursor: Cursor, message: &'a Message) -> BatchedWebhook<'a> {
+        let (participant, cluster) = (self.receiver.participant, &self.app.configuration.name);
         let (seq, at) = (cursor.position.0, cursor.at.0);
         let (kind, id_suffix, postings, changes) = match message {
             Message::Accounts(changes) => (WebhookType::Accounts, "_accounts", &[][..], Some(&changes[..])),
@@ -229,12 +237,28 @@ impl Delivery {
         let time = jiff::Timestamp::from_nanosecond(at.into())
             .expect("64 bits of nanoseconds end before the year 9999");
         let data = WebhookData { cluster, participant: participant.0, seq, postings, changes };
-        let body = json!(Webhook { kind, timestamp: time.to_string(), data }).to_string();
+        BatchedWebhook { id, message: Webhook { kind, timestamp: time.to_string(), data } }
+    }
+
+    async fn deliver_batch(&self, data: &[BatchedWebhook<'_>]) {
+        let (Some(first), Some(last)) = (data.first(), data.last()) else { return };
+        // Web nodes divide the messages differently. Two batches have the same id only if they have the same messages.
+        let id =
+            format!("batch_{}", &blake3::hash(format!("{} {}", first.id, last.id).as_bytes()).to_hex()[..32]);
+        let body = json!(WebhookBatch { kind: BATCH, timestamp: &last.message.timestamp, data }).to_string();
+        self.deliver(&id, first.message.data.seq, body, &mut None).await;
+    }
+
+    /// Sends one request, retrying until the receiver acknowledges it. `unstored` is the cursor of the
+    /// earlier messages that were acknowledged but not yet saved to disk. It is saved on the first failure,
+    /// since the retries may take long.
+    async fn deliver(&self, id: &str, seq: u64, body: String, unstored: &mut Option<Cursor>) {
+        let Receiver { name, url, signer, .. } = &self.receiver;
         for (failures, backoff) in RETRIES.build().enumerate() {
             // A node that is not current may hold postings that the cluster has given up.
             self.wait_until_current().await;
             let now = (self.app.clock.now().0 / Nanos::SECOND.0).cast_signed();
-            let (problem, retry_after) = match signer.post(&self.client, url, &id, now, body.clone()).await {
+            let (problem, retry_after) = match signer.post(&self.client, url, id, now, body.clone()).await {
                 Ok(response) if (200..300).contains(&response.status) => {
                     if failures > 0 {
                         tracing::info!(webhook = name, seq, failures, "the webhook is delivered again");

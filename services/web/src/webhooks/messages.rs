@@ -49,9 +49,35 @@ pub(super) struct WebhookData<'a> {
     pub(super) changes: Option<&'a [AccountChange]>,
 }
 
+/// The body for a receiver with `batches = true`.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct WebhookBatch<'a> {
+    /// Always `wallet.batch`.
+    #[serde(rename = "type")]
+    pub(super) kind: &'static str,
+    /// The time of the last message, in RFC 3339.
+    #[schema(format = DateTime)]
+    pub(super) timestamp: &'a str,
+    /// Consecutive messages, in the order of the log.
+    pub(super) data: &'a [BatchedWebhook<'a>],
+}
+
+/// One message of a batch.
+#[derive(Serialize, ToSchema)]
+pub(super) struct BatchedWebhook<'a> {
+    /// The `webhook-id` that the message would have alone. It is the same at every web node, so deduplicate by it.
+    pub(super) id: String,
+    /// The body that the message would have alone.
+    pub(super) message: Webhook<'a>,
+}
+
+pub(super) const BATCH: &str = "wallet.batch";
+
 /// The section `webhooks` of the OpenAPI document.
 pub(crate) fn describe() -> Value {
-    let webhook = |(kind, id, summary): (WebhookType, &str, &str)| {
+    let webhook = |(kind, id, summary): (Value, &str, &str)| {
+        let schema =
+            format!("#/components/schemas/{}", if kind == BATCH { "WebhookBatch" } else { "Webhook" });
         let operation = json!({
             "operationId": id,
             "tags": ["webhooks"],
@@ -59,27 +85,28 @@ pub(crate) fn describe() -> Value {
             "parameters": http_common::webhooks::header_parameters(),
             "requestBody": {
                 "required": true,
-                "content": { "application/json": { "schema": { "$ref": "#/components/schemas/Webhook" } } },
+                "content": { "application/json": { "schema": { "$ref": schema } } },
             },
             "responses": {
                 "2XX": { "description": "the message is delivered, and the next one follows" },
                 "default": { "description": "the message is retried forever, and all later ones wait" },
             },
         });
-        (json!(kind).as_str().expect("each type is a string").to_owned(), json!({ "post": operation }))
+        (kind.as_str().expect("each type is a string").to_owned(), json!({ "post": operation }))
     };
     [
-        (WebhookType::Postings, "receivePostings", "The postings at one position of the log."),
+        (json!(WebhookType::Postings), "receivePostings", "The postings at one position of the log."),
         (
-            WebhookType::Accounts,
+            json!(WebhookType::Accounts),
             "receiveAccountChanges",
             "The changes of accounts at one position, for a receiver with `accounts = true`.",
         ),
         (
-            WebhookType::HistoryRemoved,
+            json!(WebhookType::HistoryRemoved),
             "receiveHistoryRemoved",
             "Retention has removed undelivered postings up to `seq`.",
         ),
+        (json!(BATCH), "receiveBatch", "Consecutive messages, for a receiver with `batches = true`."),
     ]
     .into_iter()
     .map(webhook)

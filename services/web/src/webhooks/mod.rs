@@ -16,7 +16,7 @@ mod delivery;
 mod messages;
 mod receivers;
 
-pub(crate) use messages::{Webhook, describe};
+pub(crate) use messages::{Webhook, WebhookBatch, describe};
 
 use crate::app::App;
 use anyhow::Context;

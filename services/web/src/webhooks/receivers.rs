@@ -28,6 +28,8 @@ pub(super) struct Receiver {
     pub(super) has_all: bool,
     /// Whether the receiver also gets the changes of accounts other than of their money.
     pub(super) has_accounts: bool,
+    /// Whether a request carries all messages that are due, up to a page of them.
+    pub(super) takes_batches: bool,
 }
 
 #[derive(Deserialize)]
@@ -43,6 +45,8 @@ struct Entry {
     include: Option<Include>,
     #[serde(default)]
     accounts: bool,
+    #[serde(default)]
+    batches: bool,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +62,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         anyhow!(
             "line {line}: a webhook is a table [NAME] with participant = NUMBER, url = \"URL\", secrets = [\"SECRET\"], and optionally \
-             after = POSITION, include = \"transfers\", accounts = true and loopback = true"
+             after = POSITION, include = \"transfers\", accounts = true, batches = true and loopback = true"
         )
     })?;
     ensure!(
@@ -88,6 +92,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
             after: Outbound(entry.after),
             has_all: !matches!(entry.include, Some(Include::Transfers)),
             has_accounts: entry.accounts,
+            takes_batches: entry.batches,
         })
     };
     entries.into_iter().map(receiver).collect()

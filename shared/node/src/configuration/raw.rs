@@ -236,8 +236,8 @@ section! {
     /// `[snapshot]`
     #[serde(deny_unknown_fields)]
     Snapshot {
-        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A restart takes about
-        /// 4 seconds for each million frames since the last snapshot.
+        /// A snapshot is taken after this many commands (100 or more), counting each transfer of a batch. 0 turns that off.
+        /// A restart takes about 4 seconds for each million since the last snapshot.
         commands: u64 = 4_000_000,
         /// A snapshot is also taken after this time (1s or more), if anything happened. 0s turns that off.
         every: Duration = "1h",

@@ -66,6 +66,14 @@ impl Metrics {
         Self { registry: Arc::new(Mutex::new(registry)), probe, server: Arc::default() }
     }
 
+    /// The state of a node that can do its work, as `/readyz` reports it.
+    ///
+    /// # Errors
+    /// Why it cannot.
+    pub fn readiness(&self) -> Result<&'static str, String> {
+        self.probe.readiness()
+    }
+
     /// Registers a role-specific metric. Call this before the node starts working. Omit `_total` from a
     /// counter's name and the full stop from the help text, since both are appended.
     pub fn add(&self, name: &str, help: &str, metric: impl Metric) {

@@ -317,7 +317,7 @@ proptest! {
                 }
             });
             for command in commands {
-                assert_eq!(schema_of::<Sum>().check_request(&Frame::read(&command).unwrap()), Ok(true));
+                assert_eq!(schema_of::<Sum>().check_request(&Frame::read(&command).unwrap()), Ok(Some(1)));
                 log.stamp(command).unwrap();
                 for event in log.replica.events() {
                     gateway.handle_event(now, &Event::read_verified(event).unwrap()).unwrap();

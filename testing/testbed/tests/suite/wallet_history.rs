@@ -30,21 +30,24 @@ fn a_web_node_replaces_a_damaged_file_unasked_and_then_reverses_what_was_transfe
     post(&key, "/balance_transfer", &terms("order-77", TREASURY, "shop", 1_234));
     fill(&key, "after");
     let node = cluster.cluster.configuration().node("web-1").unwrap().clone();
-    let path = cluster.cluster.configuration().data_of(&node).join("history/ledger-2");
+    let path = cluster.cluster.configuration().data_of(&node).join("history/blocks-0");
     for is_asked in [false, true] {
         cluster.cluster.stop_node(&node.name).unwrap();
-        let mut bytes = std::fs::read(&path).unwrap();
-        let at = bytes.windows(8).position(|id| id == b"order-77").unwrap();
-        // The amount follows two ids.
-        let (place, right) = (at + 42, bytes[at + 42]);
-        bytes[place] ^= 0x10;
-        std::fs::write(&path, bytes).unwrap();
+        let (bytes, file) =
+            (std::fs::read(&path).unwrap(), std::fs::File::options().write(true).open(&path).unwrap());
+        for (at, _) in bytes.windows(8).enumerate().filter(|(_, id)| id == b"order-77") {
+            // The amount follows two ids.
+            std::os::unix::fs::FileExt::write_all_at(&file, &[bytes[at + 42] ^ 0x10], at as u64 + 42)
+                .unwrap();
+        }
+        let log = || std::fs::read_to_string(path.with_file_name("../node.log")).unwrap();
+        let before = log().len();
         cluster.cluster.start_node(&node).unwrap();
         if is_asked {
             let moved = post(&key, "/transfers/order-77/reverse", &Value::Null);
             assert_eq!(moved["amount"].as_str().unwrap().parse(), Ok(1_234.0));
         }
-        wait::until("the file is right again", || std::fs::read(&path).unwrap().get(place) == Some(&right));
+        wait::until("the history is replaced", || log()[before..].contains("the history is complete"));
     }
     cluster.stop();
 }

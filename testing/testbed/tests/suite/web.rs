@@ -19,7 +19,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use test_support::wait;
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
-use web::ExchangeState;
+use views::ExchangeState;
 use wire::{Event, Nanos, SessionId};
 
 /// The tests run one after the other, since each needs the whole machine.

@@ -5,14 +5,11 @@ use super::{Executed, Span, execute, fresh};
 use anyhow::{Context, ensure};
 use app::{Machine, Replica};
 use engine_state::execute::last_frame;
-use node::{Clock, Configuration};
+use node::Configuration;
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use wire::{Event, Nanos, Seq};
-
-/// The number of frames between clock reads for progress reports.
-const CLOCK_INTERVAL: u64 = 4_096;
+use wire::{Event, Seq};
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
@@ -88,25 +85,9 @@ impl ReplayArgs {
             execute(&mut replica, span, |_| Ok(ControlFlow::Continue(())))?;
             return show(replayed, &replica, out);
         }
-        let clock = Clock::start();
-        let (mut last_report, mut before, mut frames) = (clock.now(), 0, 0_u64);
-        let executed = execute(&mut replica, Span { log: &self.log, until }, |replica| {
-            frames += 1;
-            if frames.is_multiple_of(CLOCK_INTERVAL) {
-                let passed = clock.now().since(last_report);
-                if passed >= Nanos::SECOND {
-                    let rate = (frames - before) as f64 / (passed.0 as f64 / 1e9);
-                    (last_report, before) = (clock.now(), frames);
-                    // Failing to print progress should not abort the replay.
-                    let _ = writeln!(
-                        std::io::stderr(),
-                        "  {frames} frames, at {}, {rate:.0} a second",
-                        replica.position()
-                    );
-                }
-            }
-            Ok(ControlFlow::Continue(()))
-        })?;
+        let span = Span { log: &self.log, until };
+        let replay = |_: &mut dyn Write| execute(&mut replica, span, |_| Ok(ControlFlow::Continue(())));
+        let executed = progress::show("replaying the log", "commands", out, replay)?;
         self.write_summary(&replica, &executed, out)
     }
 

@@ -3,10 +3,7 @@
 use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
-use crate::history::{AccountMovement, LogKey, MovementKind};
 use crate::json::{amount, contract_symbol, millis};
-use crate::state::ExchangeState;
-use crate::wallet::{Details, DetailsLog, Entries, Funds, FurtherEntry, Posting, PostingKind};
 use exchange_messages::batch::{RefusalDetail, Reverses, ValueDate};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{AccountStatus, Overdraft};
@@ -15,6 +12,9 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::history::{AccountMovement, LogKey, MovementKind};
+use views::wallet::{Details, DetailsLog, Entries, Funds, FurtherEntry, Posting, PostingKind};
 use wire::Nanos;
 use zerocopy::TryFromBytes;
 

@@ -19,8 +19,6 @@ use crate::api::{PageSize, json};
 use crate::app::App;
 use crate::json::millis;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
-use crate::state::ExchangeState;
-use crate::wallet::OpenTransfer;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
@@ -31,6 +29,8 @@ use exchange_messages::{ClOrdId, Money};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::wallet::OpenTransfer;
 use wire::Outbound;
 
 /// Money that is in flight to another cluster.

@@ -3,12 +3,12 @@
 use super::answers::{TransferStatus, TransferView, WalletAccount};
 use crate::json::short_amount;
 use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
-use crate::state::ExchangeState;
 use exchange_messages::Money;
 use serde::Serialize;
 use smol_str::SmolStr;
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
+use views::ExchangeState;
 
 /// The result of a request executed by this attempt or an earlier one.
 #[derive(Serialize, ToSchema)]

@@ -7,13 +7,13 @@ use crate::api::fields::Fields;
 use crate::api::problem::Problem;
 use crate::api::{PageSize, history_unavailable, json};
 use crate::app::App;
-use crate::history::{MAX_SEARCHED, MissingHistory};
-use crate::state::ExchangeState;
-use crate::wallet::{DetailsLog, Posting, PostingKind};
 use axum::response::Response;
 use exchange_messages::{AccountId, ParticipantId};
 use std::io;
 use std::sync::Arc;
+use views::ExchangeState;
+use views::history::{MAX_SEARCHED, MissingHistory};
+use views::wallet::{DetailsLog, Posting, PostingKind};
 use wire::Outbound;
 
 /// Which page of a list is wanted.

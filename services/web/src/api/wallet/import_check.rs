@@ -97,7 +97,7 @@ pub(in crate::api) async fn check(
     app.requests.charge(app.clock.now(), trader.client(), cost);
     // This read is a POST, and only a GET is made consistent before its handler runs.
     crate::api::consistency::wait(&app, trader, query.as_deref()).await?;
-    freshness.wait(&app).await?;
+    drop(app.read(trader, freshness.into()).await?);
     let position = app.state().place.outbound;
     let found = read_files(move || Ok(look_up(&app, trader, &ids, &names).map(|found| json(&found)))).await?;
     Ok(with_position(found, position))

@@ -17,10 +17,7 @@ use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::api::{history_unavailable, json};
 use crate::app::App;
-use crate::history::{LogKey, LogView};
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
-use crate::state::ExchangeState;
-use crate::wallet::{DetailsLog, OpenTransfer, Posting, PostingKind, transit_postings_after};
 use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
@@ -35,6 +32,9 @@ use transit::{
     Amount, Entries, Entry, Instruction, Ledger, Listed, Listing, MAX_PARTNERS, MAX_STEPS, Outcome, PAGE_LEN,
     PartnerListing, Poll, Position, Remittance, StepResult, StepResults, Steps, Token, UsedId,
 };
+use views::ExchangeState;
+use views::history::{LogKey, LogView};
+use views::wallet::{DetailsLog, OpenTransfer, Posting, PostingKind, transit_postings_after};
 use wire::Outbound;
 use zerocopy::TryFromBytes;
 

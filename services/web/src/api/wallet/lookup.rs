@@ -9,11 +9,11 @@ use crate::api::guard::Trader;
 use crate::api::history_unavailable;
 use crate::api::problem::Problem;
 use crate::app::App;
-use crate::history::{LogKey, LogView, RemovedHistory};
-use crate::wallet::{DetailsLog, IdKind, Posting, PostingKind};
 use exchange_messages::{ClOrdId, ParticipantId};
 use std::cell::Cell;
 use std::io;
+use views::history::{LogKey, LogView, RemovedHistory};
+use views::wallet::{DetailsLog, IdKind, Posting, PostingKind};
 use wire::Outbound;
 
 /// A past ledger request, as recorded in the postings. For a resolved hold, `end` is its post, void or

@@ -7,7 +7,7 @@
 //! | file | job |
 //! |---|---|
 //! | `singles`, `groups`, `bulk` | the write endpoints: single requests, atomic groups and batches |
-//! | `requests`, `schemas` | parse and describe the request bodies |
+//! | `schemas`, `requests` | declare the request bodies, and turn them into operations |
 //! | `writes`, `prepare`, `submit` | run requests in order; turn them into operations; send those |
 //! | `repeats` | compares a retry with the original request |
 //! | `executed`, `problems` | success and error responses to writes |
@@ -42,9 +42,9 @@ mod writes;
 
 use super::guard::Trader;
 use super::problem::Problem;
-use crate::state::ExchangeState;
 use answers::is_owned;
 use exchange_messages::{AccountId, AccountName, ParticipantId};
+use views::ExchangeState;
 
 /// The participant that owns a key.
 fn owner_of(state: &ExchangeState, trader: Trader) -> ParticipantId {

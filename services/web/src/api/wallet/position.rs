@@ -6,23 +6,25 @@
 //! has applied the probe's event.
 
 use super::probes::Probe;
+use super::reads::{PastPoint, own_account};
 use super::{requests, submit};
 use crate::api::fields::Fields;
 use crate::api::guard::{Trader, check_rules};
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::OwnedOperation;
-use crate::state::ExchangeState;
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use exchange_messages::batch::Resolve;
 use exchange_messages::terms::HoldAction;
 use exchange_messages::{ClOrdId, Money};
+use std::sync::RwLockReadGuard;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use transit::{Position, Token};
 use utoipa::IntoParams;
+use views::ExchangeState;
 use wire::{Nanos, Outbound};
 
 /// The response header with the log position that the response reflects.
@@ -46,9 +48,51 @@ impl Freshness {
         Ok(Self { min_seq: requests::position(fields, "min_seq")? })
     }
 
-    /// Waits until the state is as fresh as the client has asked for.
-    pub(crate) async fn wait(self, app: &App) -> Result<(), Problem> {
-        wait_for_position(app, Outbound(self.min_seq.unwrap_or(0))).await
+    /// Also asks for a position that the request names elsewhere.
+    pub(crate) fn at_least(self, position: Option<Outbound>) -> Wanted<'static> {
+        Wanted {
+            position: Outbound(self.min_seq.unwrap_or(0)).max(position.unwrap_or_default()),
+            ..Wanted::default()
+        }
+    }
+}
+
+/// What the state must include before a read may be answered.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Wanted<'a> {
+    pub(crate) position: Outbound,
+    /// A moment whose balances must be final.
+    pub(crate) moment: Option<PastPoint>,
+    /// Accounts that another web node may just have opened.
+    pub(crate) accounts: &'a [Option<&'a str>],
+    /// The position from which the client resumes, with its `history`. It must not have been lost in a restore.
+    pub(crate) resumed: Option<(u64, Option<Token>)>,
+}
+
+impl From<Freshness> for Wanted<'_> {
+    fn from(freshness: Freshness) -> Self {
+        freshness.at_least(None)
+    }
+}
+
+impl App {
+    /// Waits until the state includes what a read wants, and locks it. Release the guard quickly.
+    pub(crate) async fn read(
+        &self,
+        trader: Trader,
+        wanted: Wanted<'_>,
+    ) -> Result<RwLockReadGuard<'_, ExchangeState>, Problem> {
+        wait_for_position(self, wanted.position).await?;
+        if wanted.accounts.iter().flatten().any(|name| own_account(&self.state(), trader, name).is_err()) {
+            catch_up(self, trader).await?;
+        }
+        if let Some(moment) = wanted.moment {
+            moment.wait(self, trader).await?;
+        }
+        if let Some((seq, history)) = wanted.resumed {
+            check_not_lost(self, trader, seq, history).await?;
+        }
+        Ok(self.state())
     }
 }
 

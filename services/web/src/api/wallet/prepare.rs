@@ -12,12 +12,12 @@ use crate::api::history_unavailable;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::OwnedOperation;
-use crate::wallet::{DetailsLog, Posting, PostingKind};
 use axum::http::StatusCode;
 use exchange_messages::batch::{Action, Leg, Reverses};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
 use exchange_messages::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, batch};
+use views::wallet::{DetailsLog, Posting, PostingKind};
 use zerocopy::IntoBytes;
 
 /// Builds the operation for a request. `before` holds the preceding operations of its group.

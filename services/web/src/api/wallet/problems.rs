@@ -2,11 +2,11 @@
 
 use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
-use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use exchange_messages::AttachmentKind;
 use exchange_messages::batch::{Action, Operation, RefusalDetail};
 use exchange_messages::event::RejectReason;
+use views::ExchangeState;
 use wire::Nanos;
 use zerocopy::TryFromBytes;
 

@@ -7,8 +7,7 @@ use super::answers::{
 use super::holds::{HoldsPage, Paging};
 use super::lookup::find_with_position;
 use super::position::{
-    Freshness, catch_up, check_not_lost, history_of, read_history, wait_for_position, wait_for_time,
-    with_position,
+    Freshness, Wanted, catch_up, history_of, read_history, wait_for_position, wait_for_time, with_position,
 };
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::errors;
@@ -18,16 +17,19 @@ use crate::api::problem::{Code, Problem};
 use crate::api::reads::charge_search;
 use crate::api::{Format, PageSize, csv, history_unavailable, includes_all_postings, json};
 use crate::app::App;
-use crate::history::LogKey;
-use crate::state::ExchangeState;
-use crate::wallet::{AccountPast, DatedEntry, DatedPast, Posting, Statement};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::period_report::Basis;
 use exchange_messages::{AccountId, ParticipantId};
 use std::io;
 use std::sync::Arc;
+use views::ExchangeState;
+use views::history::LogKey;
+use views::wallet::{AccountPast, DatedEntry, DatedPast, Posting, Statement};
 use wire::{Nanos, Outbound};
+
+/// The most accounts by which one search of postings may filter.
+const MAX_LISTED_ACCOUNTS: usize = 32;
 
 /// Runs a history read on a blocking thread. It may be slow, and the calling thread serves all keys.
 pub(super) async fn read_files<T: Send + 'static>(
@@ -39,9 +41,9 @@ pub(super) async fn read_files<T: Send + 'static>(
 
 /// A point in the past: just after a log position, or at the end of a millisecond.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PastPoint {
-    seq: Option<Outbound>,
-    end: Option<Nanos>,
+pub(crate) struct PastPoint {
+    pub(super) seq: Option<Outbound>,
+    pub(super) end: Option<Nanos>,
     pub(super) basis: Basis,
 }
 
@@ -112,18 +114,11 @@ impl PastPoint {
 
 /// The account with this name, if the API key may read it. A key may read its owner's accounts or, if that
 /// owner is a custodian, any account.
-fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
+pub(super) fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
     let name = requests::account("account", name).map_err(|_| problems::unknown_account())?;
     let is_custodian = state.wallet.custodians.contains(&owner_of(state, trader));
     let any = state.wallet.find(&state.ledger, name).filter(|_| is_custodian);
     any.map_or_else(|| find_own_account(state, trader, name), Ok)
-}
-
-/// Catches up with the log if this account is unknown, because another web node may just have opened
-/// it.
-async fn catch_up_for(app: &App, trader: Trader, name: Option<&String>) -> Result<(), Problem> {
-    let is_unknown = name.is_some_and(|name| own_account(&app.state(), trader, name).is_err());
-    if is_unknown { catch_up(app, trader).await } else { Ok(()) }
 }
 
 /// Lists the accounts of this key's owner.
@@ -155,11 +150,8 @@ pub(in crate::api) async fn accounts(
     let prefix = fields.text("prefix")?.unwrap_or_default();
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app).await?;
-    if let Some(moment) = moment {
-        moment.wait(&app, trader).await?;
-    }
-    let (page, next) = find_accounts(&app, trader, &prefix, before, limit).await;
+    let owner = owner_of(&*app.read(trader, Wanted { moment, ..freshness.into() }).await?, trader);
+    let (page, next) = find_accounts(&app, trader, owner, &prefix, before, limit).await;
     let (accounts, position) = match moment {
         Some(moment) => moment.accounts(&app, trader, &page).await?,
         None => {
@@ -177,6 +169,7 @@ pub(in crate::api) async fn accounts(
 async fn find_accounts(
     app: &App,
     trader: Trader,
+    owner: ParticipantId,
     prefix: &str,
     mut before: u64,
     limit: usize,
@@ -188,9 +181,7 @@ async fn find_accounts(
         {
             let state = app.state();
             let mut searched = 0;
-            for (number, account) in
-                state.wallet.accounts.owned_by(owner_of(&state, trader), before).take(AT_ONCE)
-            {
+            for (number, account) in state.wallet.accounts.owned_by(owner, before).take(AT_ONCE) {
                 if state.wallet.short_name(account).starts_with(prefix) {
                     if page.len() == limit {
                         return (page, Some(before));
@@ -236,13 +227,8 @@ pub(in crate::api) async fn account(
     let mut fields = Fields::of_query(query.as_deref())?;
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app).await?;
-    catch_up_for(&app, trader, Some(&name)).await?;
-    if let Some(moment) = moment {
-        moment.wait(&app, trader).await?;
-    }
     let (account, moment) = {
-        let state = app.state();
+        let state = app.read(trader, Wanted { moment, accounts: &[Some(&name)], ..freshness.into() }).await?;
         match (own_account(&state, trader, &name), moment) {
             (Ok(account), Some(moment)) => (account, moment),
             (found, _) => {
@@ -297,11 +283,8 @@ pub(in crate::api) async fn history(
     let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app).await?;
-    wait_for_position(&app, seq.unwrap_or(Outbound(0))).await?;
-    catch_up_for(&app, trader, Some(&name)).await?;
     let (account, owner, moved_to, position) = {
-        let state = app.state();
+        let state = app.read(trader, Wanted { accounts: &[Some(&name)], ..freshness.at_least(seq) }).await?;
         let account = own_account(&state, trader, &name)?;
         let (moved_to, position) =
             (state.wallet.accounts.moved_to(account), seq.unwrap_or(state.place.outbound));
@@ -386,6 +369,7 @@ impl HistoryPage {
         ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
         ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
         ("account" = Option<String>, Query, description = "only those of this account"),
+        ("accounts" = Option<String>, Query, description = "only those of up to 32 accounts, whose names are separated by commas. With `account`, that account is one more"),
         ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
         ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
         ("include" = Option<String>, Query, description = "`transfers` leaves out the deposits, withdrawals and trades of numbered accounts; default `all`", pattern = "^(all|transfers)$"),
@@ -409,35 +393,47 @@ pub(in crate::api) async fn postings(
     let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
     let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
     let code = fields.number("code", 0..=u16::MAX.into())?;
-    let reference = requests::reference(&mut fields)?.map(|reference| reference.bytes);
+    let reference =
+        fields.text("reference")?.map(requests::reference).transpose()?.map(|reference| reference.bytes);
     let has_all = includes_all_postings(&mut fields)? && code.is_none() && reference.is_none();
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
+    let listed = fields.text("accounts")?;
+    let names: Vec<_> =
+        listed.iter().flat_map(|list| list.split(',')).chain(name.as_deref()).map(Some).collect();
+    if names.len() > MAX_LISTED_ACCOUNTS {
+        return Err(Problem::field(
+            "accounts",
+            format!("name at most {MAX_LISTED_ACCOUNTS} accounts at a time"),
+        ));
+    }
     let read_in = read_history(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app).await?;
-    catch_up_for(&app, trader, name.as_ref()).await?;
-    check_not_lost(&app, trader, after.0, read_in).await?;
-    let (statement, index, account, position, history) = {
-        let state = app.state();
-        let (owner, account) =
-            (owner_of(&state, trader), name.map(|name| own_account(&state, trader, &name)).transpose()?);
+    let (statement, index, accounts, position, history) = {
+        let wanted = Wanted { accounts: &names, resumed: Some((after.0, read_in)), ..freshness.into() };
+        let state = app.read(trader, wanted).await?;
+        let owner = owner_of(&state, trader);
+        let accounts = names
+            .iter()
+            .flatten()
+            .map(|name| own_account(&state, trader, name))
+            .collect::<Result<Vec<_>, _>>()?;
         let index = reference.and_then(|reference| state.wallet.search_reference(owner, reference));
         (
             Statement::of(&state.history, owner, has_all),
             index,
-            account,
+            accounts,
             state.place.outbound,
             history_of(&state),
         )
     };
-    let is_of_account = move |of: AccountId| account.is_none_or(|account| of == account);
-    let matches = move |posting: &Posting| {
-        posting.changes_account()
-            && code.is_none_or(|code| u64::from(posting.code) == code)
-            && reference.is_none_or(|reference| posting.reference == reference)
-            && is_of_account(posting.account)
-    };
     let page = read_files(move || {
+        let is_of_account = |of: AccountId| accounts.is_empty() || accounts.contains(&of);
+        let matches = |posting: &Posting| {
+            posting.changes_account()
+                && code.is_none_or(|code| u64::from(posting.code) == code)
+                && reference.is_none_or(|reference| posting.reference == reference)
+                && is_of_account(posting.account)
+        };
         let found = match index {
             Some(index) => index.page(&statement.postings, after, &period, limit, &matches)?.into(),
             None => statement
@@ -468,9 +464,8 @@ pub(in crate::api) async fn transfer(
 ) -> Result<Response, Problem> {
     // Unknown parameters are ignored here for backward compatibility.
     let freshness = Freshness::read(&mut Fields::of_query(query.as_deref())?)?;
-    freshness.wait(&app).await?;
     let id = requests::id("transaction_id", &asked).map_err(|_| problems::unknown_transfer())?;
-    let owner = owner_of(&app.state(), trader);
+    let owner = owner_of(&*app.read(trader, freshness.into()).await?, trader);
     let (mut known, mut position) = find_with_position(&app, owner, id)?;
     // Catch up before reporting an unknown id. The client will conclude that the request was not executed,
     // but another node may have just acknowledged it.
@@ -507,11 +502,10 @@ pub(in crate::api) async fn holds(
     let (name, payee) = (fields.text("account")?, fields.text("to_account")?);
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
-    freshness.wait(&app).await?;
-    catch_up_for(&app, trader, name.as_ref()).await?;
-    catch_up_for(&app, trader, payee.as_ref()).await?;
     let (page, reader) = {
-        let state = app.state();
+        let state = app
+            .read(trader, Wanted { accounts: &[name.as_deref(), payee.as_deref()], ..freshness.into() })
+            .await?;
         let find = |name: Option<String>| name.map(|name| own_account(&state, trader, &name)).transpose();
         let reader = owner_of(&state, trader);
         let page = match find(payee)? {

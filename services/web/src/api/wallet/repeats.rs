@@ -7,12 +7,12 @@
 use super::lookup::KnownTransfer;
 use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
-use crate::state::ExchangeState;
-use crate::wallet::{Posting, PostingKind};
 use exchange_messages::batch::{Action, Leg, Operation};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
 use exchange_messages::{AttachmentKind, Money, batch};
+use views::ExchangeState;
+use views::wallet::{Posting, PostingKind};
 use wire::Nanos;
 use zerocopy::TryFromBytes;
 

@@ -1,26 +1,26 @@
-//! Parses ledger write requests. `schemas` has their OpenAPI description.
+//! Turns the bodies of ledger write requests, which `schemas` declares, into operations.
 //!
-//! Fields are read one by one, so that every error names its field. Amounts are parsed exactly and never
+//! Amounts are parsed exactly and never
 //! rounded. Equal requests produce equal bytes, because the engine recognises a retry by its hash.
 
-use super::{clusters, problems};
+use super::answers::StatusName;
+use super::{clusters, problems, schemas};
 use crate::api::fields::{Fields, whole};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::idempotency::{IDEMPOTENCY_KEY, IdempotencyKey};
 use crate::router::{Currency, OwnedOperation};
-use crate::state::ExchangeState;
 use axum::http::HeaderMap;
 use decimals::decimal::DecimalError;
-use exchange_messages::batch::{
-    Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate,
-};
+use exchange_messages::batch::{Leg, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
 use exchange_messages::strings::{AddString, AttachedStrings};
 use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
 use exchange_messages::{AccountName, AttachmentKind, ClOrdId, Money, batch};
 use smallvec::SmallVec;
 use smol_str::SmolStr;
+use std::collections::BTreeMap;
+use views::ExchangeState;
 use wire::{AttachmentBuffer, Nanos};
 use zerocopy::IntoBytes;
 
@@ -118,9 +118,13 @@ pub(super) struct Details {
 }
 
 impl Details {
-    fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        let reference = reference(fields)?;
-        Ok(Self { reference, metadata: metadata(fields)?, value_date: fields.time("value_date")? })
+    fn new(
+        reference: Option<String>,
+        entries: Option<BTreeMap<String, String>>,
+        date: Option<schemas::ValueDate>,
+    ) -> Result<Self, Problem> {
+        let reference = reference.map(self::reference).transpose()?;
+        Ok(Self { reference, metadata: metadata(entries)?, value_date: date.map(|date| Nanos(date.0)) })
     }
 
     /// The bytes of the reference; zeros without one.
@@ -211,7 +215,7 @@ impl PartlyParsed {
     }
 
     fn read_keys(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
-        let Self { kind, id: own, mut fields, .. } = self;
+        let Self { kind, id: own, fields, .. } = self;
         let (id, required) = (own.unwrap_or(spare), || Fields::required(TRANSACTION_ID, own));
         if matches!(kind, Kind::Status | Kind::Limits)
             && !trader.scopes.includes(exchange_messages::keys::Scopes::MANAGE)
@@ -220,33 +224,42 @@ impl PartlyParsed {
         }
         let operation = match kind {
             Kind::Open => {
-                let open = batch::Open { name: required_account(&mut fields, "account")?, id };
-                OwnedOperation::new(&open).with_bytes(AttachmentKind::Metadata, &metadata(&mut fields)?)
+                let body = schemas::NewAccount::read(fields)?;
+                let open = batch::Open { name: account("account", &body.account)?, id };
+                OwnedOperation::new(&open).with_bytes(AttachmentKind::Metadata, &metadata(body.metadata)?)
             }
-            Kind::Transfer => return balance_transfer(&app.state(), required()?, fields).map(Request::Ready),
-            Kind::Hold => {
-                let (terms, details) = transfer(&app.state(), required()?, fields, TransferMode::Hold)?;
-                return Ok(Request::Ready(details.attach(OwnedOperation::new(&terms))));
+            Kind::Transfer => {
+                balance_transfer(&app.state(), required()?, schemas::BalanceTransfer::read(fields)?)?
             }
-            Kind::Legs => return legs(&app.state(), required()?, fields).map(Request::Ready),
-            Kind::Post => return hold_end(id, own.is_some(), HoldAction::Post, fields),
-            Kind::Void => return hold_end(id, own.is_some(), HoldAction::Void, fields),
-            Kind::Reverse => return reversal(fields).map(Request::Reverse),
-            Kind::Status => status(required()?, &mut fields)?,
-            Kind::Limits => limits(&app.state(), id, &mut fields)?,
+            Kind::Hold => hold(&app.state(), required()?, schemas::NewHold::read(fields)?)?,
+            Kind::Legs => legs(&app.state(), required()?, schemas::LegsTransfer::read(fields)?)?,
+            Kind::Post => {
+                let schemas::PostOf { hold_id, transaction_id, amount } = schemas::PostOf::read(fields)?;
+                return hold_end(id, own.is_some(), HoldAction::Post, hold_id.or(transaction_id), amount);
+            }
+            Kind::Void => {
+                let schemas::VoidOf { hold_id, transaction_id } = schemas::VoidOf::read(fields)?;
+                return hold_end(id, own.is_some(), HoldAction::Void, hold_id.or(transaction_id), None);
+            }
+            Kind::Reverse => {
+                let body = schemas::ReversalOf::read(fields)?;
+                let details = Details::new(body.reference, body.metadata, body.value_date)?;
+                let (original, strings) = (earlier_id(&body.transaction_id)?, AttachmentBuffer::default());
+                return Ok(Request::Reverse(Reversal { original, code: body.code, details, strings }));
+            }
+            Kind::Status => status(required()?, &schemas::StatusOf::read(fields)?)?,
+            Kind::Limits => limits(&app.state(), id, schemas::LimitsOf::read(fields)?)?,
             Kind::Metadata => {
-                let describe = batch::Describe { id, account: required_account(&mut fields, "account")? };
-                Fields::required("metadata", fields.has("metadata").then_some(()))?;
-                OwnedOperation::new(&describe).with_bytes(AttachmentKind::Metadata, &metadata(&mut fields)?)
+                let body = schemas::MetadataOf::read(fields)?;
+                let describe = batch::Describe { id, account: account("account", &body.account)? };
+                OwnedOperation::new(&describe)
+                    .with_bytes(AttachmentKind::Metadata, &metadata(Some(body.metadata))?)
             }
             Kind::PostSent => {
-                let credit_id = Fields::required("credit_id", fields.text("credit_id")?)?;
-                fields.finish()?;
-                return clusters::resolution(app, trader, &credit_id, HoldAction::Post, None)
-                    .map(Request::Ready);
+                let body = schemas::PostSentOf::read(fields)?;
+                clusters::resolution(app, trader, &body.credit_id, HoldAction::Post, None)?
             }
         };
-        fields.finish()?;
         Ok(Request::Ready(operation))
     }
 }
@@ -267,18 +280,13 @@ pub(super) fn header_id(headers: &HeaderMap) -> Result<Option<ClOrdId>, Problem>
     key.map(|key| id(IDEMPOTENCY_KEY, &key.text)).transpose()
 }
 
-fn required_account(fields: &mut Fields, name: &'static str) -> Result<AccountName, Problem> {
-    account(name, &Fields::required(name, fields.short_text(name)?)?)
+/// The id of an earlier request. One that no request can have is unknown.
+fn earlier_id(text: &str) -> Result<ClOrdId, Problem> {
+    ClOrdId::key_of(text.as_bytes()).map_err(|_| problems::unknown_transfer())
 }
 
-/// The id of the earlier request that this field names.
-fn earlier_id(fields: &mut Fields, name: &'static str) -> Result<ClOrdId, Problem> {
-    id(name, &Fields::required(name, fields.text(name)?)?).map_err(|_| problems::unknown_transfer())
-}
-
-fn currency(state: &ExchangeState, fields: &mut Fields) -> Result<Currency, Problem> {
-    let code = Fields::required("currency", fields.short_text("currency")?)?;
-    let (id, known) = state.ledger.find_currency(code.as_str()).ok_or_else(|| {
+fn currency(state: &ExchangeState, code: &str) -> Result<Currency, Problem> {
+    let (id, known) = state.ledger.find_currency(code).ok_or_else(|| {
         Problem::rule("currency", Code::UnknownCurrency, format!("{code:?} is not a currency here"))
     })?;
     Ok(Currency { id, code: known.code, decimals: known.decimals })
@@ -314,8 +322,8 @@ fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) ->
 }
 
 /// Metadata as JSON with sorted keys, so that equal requests have equal bytes. Empty if there is none.
-fn metadata(fields: &mut Fields) -> Result<Vec<u8>, Problem> {
-    let Some(entries) = fields.strings("metadata")?.filter(|entries| !entries.is_empty()) else {
+fn metadata(entries: Option<BTreeMap<String, String>>) -> Result<Vec<u8>, Problem> {
+    let Some(entries) = entries.filter(|entries| !entries.is_empty()) else {
         return Ok(Vec::new());
     };
     let bytes = serde_json::to_vec(&entries).expect("strings");
@@ -326,10 +334,6 @@ fn metadata(fields: &mut Fields) -> Result<Vec<u8>, Problem> {
     Ok(bytes)
 }
 
-pub(super) fn code(fields: &mut Fields) -> Result<Option<u16>, Problem> {
-    Ok(fields.number("code", 0..=u64::from(u16::MAX))?.and_then(|code| u16::try_from(code).ok()))
-}
-
 /// A client-defined reference for a transfer: a UUID or free text.
 #[derive(Clone, Default)]
 pub(super) struct Reference {
@@ -338,10 +342,9 @@ pub(super) struct Reference {
     pub(super) text: String,
 }
 
-pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Problem> {
-    let Some(text) = fields.text("reference")? else { return Ok(None) };
+pub(super) fn reference(text: String) -> Result<Reference, Problem> {
     if let Ok(bytes) = hex::FromHex::from_hex(text.replace('-', "")) {
-        return Ok(Some(Reference { bytes, text: String::new() }));
+        return Ok(Reference { bytes, text: String::new() });
     }
     if !(1..=MAX_REFERENCE_LEN).contains(&text.len()) || text.contains(char::is_control) {
         let detail = format!(
@@ -349,87 +352,78 @@ pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Proble
         );
         return Err(Problem::field("reference", detail));
     }
-    Ok(Some(Reference { bytes: batch::reference_of(&text), text }))
+    Ok(Reference { bytes: batch::reference_of(&text), text })
 }
 
 /// Parses a transfer between two accounts. The credit account may be in another cluster.
 fn balance_transfer(
     state: &ExchangeState,
     id: ClOrdId,
-    mut fields: Fields,
+    body: schemas::BalanceTransfer,
 ) -> Result<OwnedOperation, Problem> {
     const NAME: &str = "to_cluster";
-    let Some(cluster) = fields.text(NAME)? else {
-        let (terms, details) = transfer(state, id, fields, TransferMode::Immediate)?;
-        return Ok(details.attach(OwnedOperation::new(&terms)));
-    };
+    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let texts = [&body.from_account, &body.to_account, &body.currency, &body.amount];
+    let terms = transfer(state, id, texts, body.up_to_available, body.code, &details)?;
+    let Some(cluster) = body.to_cluster else { return Ok(details.attach(OwnedOperation::new(&terms))) };
     if cluster == state.wallet.sent.cluster() {
         let detail = format!("this is the cluster {cluster}: leave to_cluster out");
         return Err(Problem::rule(NAME, Code::InvalidField, detail));
     }
     let via = AccountName::of_cluster(&cluster)
         .map_err(|error| Problem::rule(NAME, Code::InvalidField, format!("{NAME} {error}")))?;
-    if fields.flag("up_to_available")? {
+    if body.up_to_available == Some(true) {
         let detail = "a transfer to another cluster has an exact amount: leave up_to_available out";
         return Err(Problem::rule("up_to_available", Code::InvalidField, detail));
     }
-    let (terms, details) = transfer(state, id, fields, TransferMode::Immediate)?;
     let batch::Transfer { debit, credit, amount, currency, code, reference, .. } = terms;
     let remit = batch::Remit { id, debit, via, credit, amount, currency, code, reserved: [0; 4], reference };
     Ok(details.attach(OwnedOperation::new(&remit)))
 }
 
-/// Reads a transfer between two accounts, or a hold.
+fn hold(state: &ExchangeState, id: ClOrdId, body: schemas::NewHold) -> Result<OwnedOperation, Problem> {
+    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let texts = [&body.from_account, &body.to_account, &body.currency, &body.amount];
+    let terms = transfer(state, id, texts, body.up_to_available, body.code, &details)?;
+    let timeout = body.timeout.map_or(0, u32::from);
+    Ok(details.attach(OwnedOperation::new(&batch::Transfer { mode: TransferMode::Hold, timeout, ..terms })))
+}
+
+/// The terms of an immediate transfer between two accounts.
 fn transfer(
     state: &ExchangeState,
     id: ClOrdId,
-    mut fields: Fields,
-    mode: TransferMode,
-) -> Result<(batch::Transfer, Details), Problem> {
-    let debit = required_account(&mut fields, "from_account")?;
-    let credit = required_account(&mut fields, "to_account")?;
-    let text = Fields::required("amount", fields.short_text("amount")?)?;
-    let currency = currency(state, &mut fields)?;
-    let rule = if fields.flag("up_to_available")? { AmountRule::UpToAvailable } else { AmountRule::Exact };
-    let code = code(&mut fields)?.unwrap_or(0);
-    let timeout = match mode {
-        TransferMode::Hold => fields.number("timeout", 1..=u64::from(u32::MAX))?.unwrap_or(0),
-        TransferMode::Immediate => 0,
-    };
-    let details = Details::read(&mut fields)?;
-    let reference = details.reference_bytes();
-    fields.finish()?;
-    let terms = batch::Transfer {
+    [from, to, currency_code, amount_text]: [&SmolStr; 4],
+    up_to_available: Option<bool>,
+    code: Option<u16>,
+    details: &Details,
+) -> Result<batch::Transfer, Problem> {
+    let (debit, credit) = (account("from_account", from)?, account("to_account", to)?);
+    let currency = currency(state, currency_code)?;
+    Ok(batch::Transfer {
         id,
         debit,
         credit,
-        amount: amount(&text, currency, false)?,
+        amount: amount(amount_text, currency, false)?,
         currency: currency.id,
-        code,
-        mode,
-        rule,
+        code: code.unwrap_or(0),
+        mode: TransferMode::Immediate,
+        rule: if up_to_available == Some(true) { AmountRule::UpToAvailable } else { AmountRule::Exact },
         reserved: [0; 2],
-        timeout: u32::try_from(timeout).unwrap_or(u32::MAX),
-        reference,
-    };
-    Ok((terms, details))
+        timeout: 0,
+        reference: details.reference_bytes(),
+    })
 }
 
-/// Reads a transfer between several accounts.
-fn legs(state: &ExchangeState, id: ClOrdId, mut fields: Fields) -> Result<OwnedOperation, Problem> {
-    let currency = currency(state, &mut fields)?;
-    let items = fields.objects("legs", &(2..=MAX_BATCH_LEGS))?;
-    let code = code(&mut fields)?.unwrap_or(0);
-    let details = Details::read(&mut fields)?;
-    let reference = details.reference_bytes();
-    fields.finish()?;
-    let leg = |mut item: Fields| {
-        let account = required_account(&mut item, "account")?;
-        let text = Fields::required("amount", item.text("amount")?)?;
-        item.finish()?;
-        Ok(Leg { account, amount: amount(&text, currency, true)? })
+/// A transfer between several accounts.
+fn legs(state: &ExchangeState, id: ClOrdId, body: schemas::LegsTransfer) -> Result<OwnedOperation, Problem> {
+    let currency = currency(state, &body.currency)?;
+    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let (code, reference) = (body.code.unwrap_or(0), details.reference_bytes());
+    let leg = |leg: &schemas::Leg| {
+        Ok(Leg { account: account("account", &leg.account)?, amount: amount(&leg.amount, currency, true)? })
     };
-    let legs = items.into_iter().map(leg).collect::<Result<Vec<_>, Problem>>()?;
+    let legs = body.legs.iter().map(leg).collect::<Result<Vec<_>, Problem>>()?;
     let sum = legs.iter().try_fold(0_i128, |sum, leg| sum.checked_add({ leg.amount }.0));
     if sum.ok_or_else(|| Problem::rule("amount", Code::InvalidField, "amount is too large"))? != 0 {
         return Err(Problem::rule("legs", Code::Unbalanced, "the amounts of the legs must add up to zero"));
@@ -442,44 +436,38 @@ fn hold_end(
     id: ClOrdId,
     has_own_id: bool,
     action: HoldAction,
-    mut fields: Fields,
+    hold: Option<String>,
+    amount: Option<String>,
 ) -> Result<Request, Problem> {
-    let name = if fields.has("hold_id") { "hold_id" } else { TRANSACTION_ID };
-    let hold = earlier_id(&mut fields, name);
-    let amount = if action == HoldAction::Post { fields.text("amount")? } else { None };
-    // Consume the unused id field, which may be present as null, so that it is not reported as unknown.
-    fields.text("hold_id").and(fields.text(TRANSACTION_ID))?;
-    fields.finish()?;
+    let hold = earlier_id(&Fields::required(TRANSACTION_ID, hold)?)?;
     Ok(Request::EndHold(PostOrVoid {
         id,
         has_own_id,
-        hold: hold?,
+        hold,
         action,
         amount,
         strings: AttachmentBuffer::default(),
     }))
 }
 
-fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
-    let original = earlier_id(&mut fields, TRANSACTION_ID);
-    let (code, details) = (code(&mut fields)?, Details::read(&mut fields)?);
-    fields.finish()?;
-    Ok(Reversal { original: original?, code, details, strings: AttachmentBuffer::default() })
+fn status(id: ClOrdId, body: &schemas::StatusOf) -> Result<OwnedOperation, Problem> {
+    let status = match body.status {
+        StatusName::Open => AccountStatus::Open,
+        StatusName::ReceiveOnly => AccountStatus::ReceiveOnly,
+        StatusName::Frozen => AccountStatus::Frozen,
+        StatusName::Closed => AccountStatus::Closed,
+    };
+    Ok(OwnedOperation::new(&batch::SetStatus { id, account: account("account", &body.account)?, status }))
 }
 
-fn status(id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {
-    use AccountStatus::{Closed, Frozen, Open, ReceiveOnly};
-    let account = required_account(fields, "account")?;
-    let words = [("open", Open), ("receive_only", ReceiveOnly), ("frozen", Frozen), ("closed", Closed)];
-    let status = Fields::required("status", fields.word("status", &words)?)?;
-    Ok(OwnedOperation::new(&batch::SetStatus { id, account, status }))
-}
-
-fn limits(state: &ExchangeState, id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {
-    let (account, currency) = (required_account(fields, "account")?, currency(state, fields)?);
-    let mut bound =
-        |name, none| fields.text(name)?.map_or(Ok(none), |text| money(name, &text, currency, true));
-    let (lowest, highest) = (bound("min_balance", NO_LOWEST)?, bound("max_balance", NO_HIGHEST)?);
+fn limits(state: &ExchangeState, id: ClOrdId, body: schemas::LimitsOf) -> Result<OwnedOperation, Problem> {
+    let (account, currency) = (account("account", &body.account)?, currency(state, &body.currency)?);
+    let bound =
+        |name, text: Option<String>, none| text.map_or(Ok(none), |text| money(name, &text, currency, true));
+    let (lowest, highest) = (
+        bound("min_balance", body.min_balance, NO_LOWEST)?,
+        bound("max_balance", body.max_balance, NO_HIGHEST)?,
+    );
     if lowest > highest {
         return Err(Problem::rule(
             "min_balance",

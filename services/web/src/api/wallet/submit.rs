@@ -12,7 +12,6 @@ use crate::api::problem::{Code, Problem};
 use crate::api::trading::unanswered;
 use crate::app::App;
 use crate::router::{Currency, LedgerOutcome, LedgerReport, LedgerResult, OwnedOperation, RequestError};
-use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use cluster::ClosureReason;
 use exchange_messages::CurrencyId;
@@ -22,6 +21,7 @@ use exchange_messages::batch::{
 use exchange_messages::event::RejectReason;
 use std::cell::OnceCell;
 use std::slice;
+use views::ExchangeState;
 use wire::Nanos;
 
 /// When one operation of a batch is rejected as retryable, this decides what happens to the operations after

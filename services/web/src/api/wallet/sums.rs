@@ -2,7 +2,7 @@
 
 use super::answers::{amount_of, code};
 use super::owner_of;
-use super::position::{Freshness, with_position};
+use super::position::{Freshness, Wanted, with_position};
 use super::reads::{PastPoint, read_files};
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
@@ -10,8 +10,6 @@ use crate::api::problem::Problem;
 use crate::api::reads::charge_search;
 use crate::api::{errors, json};
 use crate::app::App;
-use crate::state::ExchangeState;
-use crate::wallet::{Change, DatedPast, scan};
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use exchange_control::trial_balance::Sums;
@@ -20,11 +18,14 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use views::ExchangeState;
+use views::trial_balance::sums_from_journal;
+use views::wallet::{Change, DatedPast, scan};
 use wire::Outbound;
 
 /// The number of accounts whose past is read at a time.
 const PAST_SLICE: usize = 256;
-/// The read rate limit counts this many scanned accounts as one record.
+/// The read rate limit counts this many scanned accounts, or entries of the journal, as one record.
 const ACCOUNTS_PER_RECORD: usize = 8;
 
 type ByCurrency = BTreeMap<CurrencyId, Sums>;
@@ -73,9 +74,8 @@ pub(in crate::api) async fn sums(
     let prefix = fields.text("prefix")?.unwrap_or_default().to_string();
     let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    freshness.wait(&app).await?;
     let owner = {
-        let state = app.state();
+        let state = app.read(trader, Wanted { moment, ..freshness.into() }).await?;
         Some(owner_of(&state, trader)).filter(|owner| !state.wallet.custodians.contains(owner))
     };
     let (sums, position) = match moment {
@@ -104,17 +104,16 @@ async fn at_present(
         }
     };
     read_files(move || {
-        let (sums, position, count) =
-            scan(&app.state, owner, &ByCurrency::new(), add, |sums, state, count| {
-                (sums, state.place.outbound, count)
-            });
+        let (sums, position, count) = scan(&app.state, owner, ByCurrency::new, add, |sums, state, count| {
+            (sums, state.place.outbound, count)
+        });
         charge_search(&app, trader, (count / ACCOUNTS_PER_RECORD) as u64);
         Ok((sums, position))
     })
     .await
 }
 
-/// Reads each balance as of the moment. The log up to one position does not change, so this needs no scan.
+/// Unless the journal has the answer, searches each balance's postings. The log up to one position does not change, so this needs no scan.
 async fn in_the_past(
     app: &App,
     trader: Trader,
@@ -122,7 +121,15 @@ async fn in_the_past(
     prefix: &str,
     moment: PastPoint,
 ) -> Result<(ByCurrency, Outbound), Problem> {
-    moment.wait(app, trader).await?;
+    if let PastPoint { seq: None, end: Some(end), basis } = moment {
+        let (state, prefix) = (Arc::clone(&app.state), prefix.to_owned());
+        if let Some(found) =
+            read_files(move || Ok(sums_from_journal(&state, owner, &prefix, basis, end))).await?
+        {
+            charge_search(app, trader, found.entries / ACCOUNTS_PER_RECORD as u64);
+            return Ok((found.sums, found.position));
+        }
+    }
     let (position, mut sums) = (moment.position(&app.state()), ByCurrency::new());
     for skipped in (0..).step_by(PAST_SLICE) {
         let mut by_owner = BTreeMap::<ParticipantId, DatedPast>::new();

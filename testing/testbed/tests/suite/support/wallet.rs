@@ -47,13 +47,12 @@ pub(crate) fn start(plan: LocalPlan) -> (Cluster, [WalletKey; 2]) {
 }
 
 /// Removes the history of a stopped web node, so that its checkpoint is like one from the loggers. The node cannot fetch the history
-/// until the returned file is removed, which is in the place of the directory for that.
+/// until the returned file is removed, which is in the place of its directory.
 pub(crate) fn lose_history(data: &Path) -> PathBuf {
-    let (history, obstacle) = (data.join("history"), data.join("history/rebuilt"));
+    let history = data.join("history");
     std::fs::remove_dir_all(&history).unwrap();
-    std::fs::create_dir(&history).unwrap();
-    std::fs::write(&obstacle, "").unwrap();
-    obstacle
+    std::fs::write(&history, "").unwrap();
+    history
 }
 
 /// The body of a transfer or a hold in USD.

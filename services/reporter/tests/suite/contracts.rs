@@ -125,6 +125,14 @@ fn a_removed_contract_stays_in_the_reports_and_each_of_its_days_balances() {
 }
 
 #[test]
+fn contracts_share_one_folder() {
+    let directory = tempfile::tempdir().unwrap();
+    write(&history(), directory.path());
+    let folders = std::fs::read_dir(directory.path().join("reports/trades/day=2026-12-19")).unwrap();
+    assert_eq!(folders.map(|folder| folder.unwrap().file_name()).collect::<Vec<_>>(), ["symbol=_contracts"]);
+}
+
+#[test]
 fn a_reporter_that_is_restored_after_every_event_writes_the_same_files() {
     let settings = Settings { cluster: 7, open_orders: 1 << 10, trades: 1 << 10, rows: 1_000 };
     let (history, mut written) = (history(), [Vec::new(), Vec::new()]);

@@ -311,7 +311,7 @@ pub struct Archive {
     /// The archive root, usually on another disk, with a subdirectory for each node. If `None`, a logger
     /// archives next to its log, and other nodes delete their expired files.
     pub directory: Option<PathBuf>,
-    /// How long a publisher keeps its feed and candles on its local disk. `None` means forever.
+    /// How long a publisher keeps its feed on its local disk. `None` means forever.
     pub feed: Option<Nanos>,
     /// How long a web node keeps its history on its local disk. `None` means forever.
     pub history: Option<Nanos>,

@@ -255,7 +255,7 @@ section! {
         /// log, and other files are deleted when their retention (`feed`, `history`, `postings` or `reports`)
         /// ends.
         directory: Option<PathBuf>,
-        /// How long publishers keep their feed and candles, as in `"30d"` (2d or more).
+        /// How long publishers keep their feed, as in `"30d"` (2d or more).
         feed: Kept = "all",
         /// How long web nodes keep the history of trades, candles, orders and accounts.
         history: Kept = "all",

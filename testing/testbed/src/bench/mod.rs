@@ -34,6 +34,7 @@ mod venue;
 mod wallet;
 mod web;
 mod web_orders;
+mod wide;
 
 use crate::load::{self, Plan, Report, baseline};
 use anyhow::Context;
@@ -98,6 +99,8 @@ pub enum Bench {
     Followers(Runs),
     /// Memory, descriptors, threads and files of each process under a constant rate for an hour, and whether any of them grows unexpectedly.
     Hour(hour::HourArgs),
+    /// Each feature once, through each interface, at a small and a large size, and the growth between them.
+    Wide(wide::WideArgs),
     /// Frames per second of the sequenced stream alone, over multicast and Aeron, compared with raw
     /// datagrams.
     Stream(stream::StreamArgs),
@@ -188,6 +191,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
         Bench::WebOrders(ref args) => web_orders::run(args, &mut out, &shutdown),
+        Bench::Wide(ref args) => wide::run(args, &mut out, &shutdown),
         Bench::Customers(args) => customers::run(args, &mut out, &shutdown),
         Bench::Neighbours(ref args) => neighbours::run(args, &mut out, &shutdown),
         Bench::History(args) => history::run(args, &mut out, &shutdown),

@@ -8,6 +8,7 @@ use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::net::SocketAddrV4;
+use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
 use wire::Nanos;
@@ -26,13 +27,22 @@ pub(super) struct Venue {
 impl Venue {
     /// `more` ends the configuration. The web node is not trusted yet.
     pub(super) fn start(more: String, shutdown: &Shutdown) -> anyhow::Result<Self> {
+        Self::start_with(
+            LocalPlan { more, ..LocalPlan::of(Shape::ThreeHosts) },
+            &binaries_beside_this_one()?,
+            shutdown,
+        )
+    }
+
+    /// Adds the web node to `plan`.
+    pub(super) fn start_with(plan: LocalPlan, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<Self> {
         let directory = temporary_directory()?;
-        let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
+        let plan = LocalPlan { webs: 1, admin: true, ..plan };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;
         let web = configuration.node("web-1").context("a web node is planned")?;
         let admin = web.listeners.admin.context("the web node has no `admin`")?.to_string().parse()?;
         let api = web.api.context("it has that address")?;
-        let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
+        let mut cluster = LocalCluster::start(configuration, binaries)?;
         cluster.wait_until_ready(shutdown)?;
         cluster.wait_until_settled(PATIENCE, shutdown)?;
         Ok(Self { cluster, admin, api, _directory: directory })
@@ -62,6 +72,16 @@ pub(super) fn insist(
     path: &str,
     body: &str,
 ) -> anyhow::Result<Value> {
+    Ok(serde_json::from_str(&insist_on_text(connection, method, path, body)?)?)
+}
+
+/// As [`insist`], for an answer that need not be JSON.
+pub(super) fn insist_on_text(
+    connection: &mut HttpConnection,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> anyhow::Result<String> {
     let mut answer = connection.request(method, path, body)?;
     for _ in 0..u128::from(PATIENCE.0) / PAUSE.as_nanos() {
         if ![429, 503].contains(&answer.status) {
@@ -71,7 +91,7 @@ pub(super) fn insist(
         answer = connection.request(method, path, body)?;
     }
     ensure!(answer.status < 300, "{method} {path} is answered with {}: {}", answer.status, answer.body);
-    Ok(serde_json::from_str(&answer.body)?)
+    Ok(answer.body)
 }
 
 /// Sends an instruction of an operator.

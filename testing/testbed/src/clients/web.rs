@@ -4,7 +4,6 @@ use anyhow::{Context, ensure};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
 use node::Clock;
-use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::os::fd::AsRawFd;
@@ -26,7 +25,9 @@ pub struct HttpResponse {
 #[derive(Debug)]
 pub struct HttpConnection {
     stream: BufReader<TcpStream>,
-    head: String,
+    host: SocketAddrV4,
+    /// The header with the token, or nothing.
+    authorization: String,
     location: Option<String>,
 }
 
@@ -39,11 +40,21 @@ impl HttpConnection {
         let stream = TcpStream::connect(address).with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(HTTP_TIMEOUT))?;
-        let mut head = format!("Host: {address}\r\n");
+        let mut connection = Self {
+            stream: BufReader::new(stream),
+            host: address,
+            authorization: String::new(),
+            location: None,
+        };
         if let Some(token) = token {
-            write!(head, "Authorization: Bearer {token}\r\n")?;
+            connection.use_token(token);
         }
-        Ok(Self { stream: BufReader::new(stream), head, location: None })
+        Ok(connection)
+    }
+
+    /// Authorises the following requests by this token.
+    pub fn use_token(&mut self, token: &str) {
+        self.authorization = format!("Authorization: Bearer {token}\r\n");
     }
 
     /// Where the last response redirects to.
@@ -58,8 +69,12 @@ impl HttpConnection {
     /// The connection is lost, or the response has no length.
     pub fn request(&mut self, method: &str, path: &str, body: &str) -> anyhow::Result<HttpResponse> {
         let body = with_unique_ids(body);
-        let request =
-            format!("{method} {path} HTTP/1.1\r\n{}Content-Length: {}\r\n\r\n{body}", self.head, body.len());
+        let request = format!(
+            "{method} {path} HTTP/1.1\r\nHost: {}\r\n{}Content-Length: {}\r\n\r\n{body}",
+            self.host,
+            self.authorization,
+            body.len()
+        );
         self.stream.get_mut().write_all(request.as_bytes())?;
         let (mut status, mut length, mut line) = (None, 0, String::new());
         self.location = None;

@@ -137,7 +137,7 @@ impl Purchase {
     }
 }
 
-pub(super) fn seller_name(seller: usize) -> String {
+pub(crate) fn seller_name(seller: usize) -> String {
     if seller == MISSING_SELLER { "no-such-seller".to_owned() } else { format!("seller-{}", seller + 1) }
 }
 

@@ -14,7 +14,8 @@ pub(crate) mod services;
 
 use crate::chaos::health::{self, EndedProcesses};
 use anyhow::{Context, ensure};
-use buyers::{Browser, SELLERS, Shop, seller_name};
+pub(crate) use buyers::seller_name;
+use buyers::{Browser, SELLERS, Shop};
 use cluster::Role;
 use launcher::LocalCluster;
 use node::Shutdown;
@@ -240,7 +241,7 @@ pub fn run(
 }
 
 /// Opens the accounts of sellers and house, and lets those of the house go below zero.
-fn open_accounts(cluster: &mut LocalCluster, wallet: &mut Client) -> anyhow::Result<()> {
+pub(crate) fn open_accounts(cluster: &mut LocalCluster, wallet: &mut Client) -> anyhow::Result<()> {
     let sellers = (0..SELLERS).map(seller_name);
     for account in HOUSE_ACCOUNTS.into_iter().chain([OTHER_PROGRAM]).map(str::to_owned).chain(sellers) {
         let body = json!({ "account": account }).to_string();

@@ -53,6 +53,14 @@ fn a_cluster_with_the_threads_of_a_large_host_syncs_and_takes_snapshots_under_lo
 }
 
 #[test]
+fn every_row_of_the_wide_benchmark_works() {
+    let mut command = std::process::Command::new(support::lockstep());
+    let output = command.args("bench wide --small 100 --large 200".split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8(output.stdout).unwrap().contains("web node: stop"));
+}
+
+#[test]
 fn all_events_of_a_command_that_overflows_the_ring_come_from_the_engine() {
     const ORDERS: u64 = 30_000;
     let more = "[rings]\nevents = 8192\n".to_owned();

@@ -402,8 +402,13 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
         (browsers(&cluster).remove(0), HttpClient { address: public(&cluster), token: None });
     let web = cluster.cluster.configuration().node("web-1").unwrap().clone();
     let monitoring = HttpClient { address: web.metrics.unwrap(), token: None };
-    let is_ready =
-        || monitoring.try_request("GET", "/readyz", None, "").is_ok_and(|answer| answer.status == 200);
+    // Load balancers ask at the address of the API.
+    let is_ready = || {
+        let status = |client: &HttpClient| {
+            client.try_request("GET", "/readyz", None, "").map(|answer| answer.status).ok()
+        };
+        [&monitoring, &trader].map(status) == [Some(200); 2]
+    };
     let all_loggers = |cluster: &Cluster, signal: Signal| {
         for logger in cluster.cluster.configuration().nodes_of(Role::Logger) {
             cluster.cluster.signal(&logger.name, signal).unwrap();

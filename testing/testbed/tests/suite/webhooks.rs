@@ -207,6 +207,52 @@ fn postings_arrive_in_order_through_failures_of_receivers_web_nodes_and_history(
     cluster.stop().unwrap();
 }
 
+#[test]
+fn batches_hold_the_messages_and_ids_of_single_webhooks_in_their_order() {
+    const MANY: usize = 300;
+    let (receivers, files) = ([Receiver::start(), Receiver::start()], tempfile::tempdir().unwrap());
+    let [(single, _), (batched, _)] = &receivers;
+    let entry = |nth: usize| {
+        format!(
+            "[receiver-{nth}]\nparticipant = {OWNER}\nurl = \"http://{}/\"\nsecrets = [\"{SECRET}\"]\nloopback = true\nbatches = {}\n",
+            receivers[nth].1,
+            nth == 1
+        )
+    };
+    let file = files.path().join("webhooks.toml");
+    secrets::write(&file, &[0, 1].map(entry).concat()).unwrap();
+    batched.is_down.store(true, Ordering::SeqCst);
+    let more = format!("[web]\nwebhooks = \"{}\"\n", file.display());
+    let (running, [key, _]) = wallet::start(LocalPlan { more, ..LocalPlan::of(Shape::Development) });
+    let open = |name| json!({ "open": { "account": name } });
+    let pay = |nth| json!({ "transfer": wallet::terms(&format!("t{nth}"), OWNER, ["ann", "bob", "cy"][nth % 3], 1) });
+    let requests: Vec<_> = ["ann", "bob", "cy"].map(open).into_iter().chain((0..MANY).map(pay)).collect();
+    assert_eq!(key.request("POST", "/bulk", &json!({ "requests": requests })).status, 200);
+    single.wait_for(&format!("t{}", MANY - 1), 1);
+    batched.is_down.store(false, Ordering::SeqCst);
+
+    let without_duplicates = |mut messages: Vec<(Value, Value)>| {
+        let mut ids = std::collections::BTreeSet::new();
+        messages.retain(|(id, _)| ids.insert(id.to_string()));
+        messages
+    };
+    let expected =
+        without_duplicates(single.attempts().into_iter().map(|it| (it.id.into(), it.body)).collect());
+    let confirmed = || batched.attempts().into_iter().filter(|it| it.is_confirmed && it.is_signed);
+    let unpacked = || {
+        let items = confirmed().flat_map(|it| it.body["data"].as_array().unwrap().clone());
+        without_duplicates(items.map(|item| (item["id"].clone(), item["message"].clone())).collect())
+    };
+    wait::until("all batches", || unpacked().len() >= expected.len());
+    assert_eq!(unpacked(), expected);
+    assert!(confirmed().all(|it| it.body["type"] == "wallet.batch") && confirmed().count() < MANY / 10);
+
+    let postings = key.all_pages("/postings?accounts=ann,cy&limit=70", "postings", "after");
+    assert_eq!(postings.len(), MANY / 3 * 2);
+    assert!(postings.iter().all(|posting| ["ann", "cy"].contains(&posting["account"].as_str().unwrap())));
+    running.stop();
+}
+
 /// Reads the channel `accounts` until it has this many changes.
 fn receive_changes(socket: &mut WebSocketClient, count: usize) -> Vec<Value> {
     let mut changes = Vec::new();

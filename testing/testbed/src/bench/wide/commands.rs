@@ -3,7 +3,7 @@
 use super::table::Table;
 use super::{AS_OPERATOR, Filled, MEMBER};
 use crate::bench::temporary_directory;
-use crate::bench::venue::insist_on_text;
+use crate::bench::venue::{PATIENCE, insist_on_text, wait_until};
 use crate::clients::web::HttpConnection;
 use anyhow::{Context, ensure};
 use launcher::token_of;
@@ -73,7 +73,10 @@ pub(super) fn restart_web_node(
     table.time("web node: stop", || cluster.stop_process("web-1").map(|()| 1))?;
     table.time("web node: start", || {
         cluster.start_process("web-1", None)?;
-        cluster.wait_until_ready(shutdown)?;
+        let until = cluster.clock().now().saturating_add(PATIENCE);
+        wait_until(cluster.clock(), until, || {
+            shutdown.requested() || HttpConnection::open(api, None).is_ok()
+        });
         insist_on_text(
             &mut HttpConnection::open(api, Some(&token_of(1)))?,
             "GET",

@@ -17,7 +17,7 @@ HERE = Path(__file__).resolve().parent
 NOTICE = "Written by clients/generate.py. Do not edit."
 # The rest of the administration API is left out, since not all of its requests are safe to repeat.
 ADMIN_PREFIX = "/admin/v1/contracts"
-ABOUT_ADMIN = "Lists, ends and settles contracts. It takes the `admin` addresses of web nodes, and an operator's key as the token."
+ABOUT_ADMIN = "Lists, ends and settles contracts and events. It takes the `admin` addresses of web nodes, and an operator's key as the token."
 
 PYTHON = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Any]"}
 PYTHON |= {"array": "list[{}]", "enum": "Literal[{}]", "between": ", "}
@@ -173,7 +173,7 @@ def python_calls(document):
 
 def python_admin(document):
     yield f'"""The calls of the administration API for contracts, and their types. {NOTICE}"""\n\nfrom __future__ import annotations\n'
-    yield "from decimal import Decimal\nfrom typing import Literal, NotRequired, TypeAlias, TypedDict, cast\n"
+    yield "from collections.abc import AsyncIterator\nfrom decimal import Decimal\nfrom typing import Literal, NotRequired, TypeAlias, TypedDict, cast\n"
     yield "from .async_transport import AsyncTransport"
     yield from python_definitions(document)
     yield f'\n\nclass AsyncAdminClient(AsyncTransport):\n    """{ABOUT_ADMIN}"""'

@@ -82,7 +82,8 @@ impl SequencerSettings {
                 window: configuration.rings.reorder.max(configuration.rings.commands),
                 ..configuration.gap()
             },
-            tick_interval: timing.tick,
+            // Engines take a minute without a frame for an outage.
+            tick_interval: timing.tick.min(Nanos(30 * Nanos::SECOND.0)),
             leader_heartbeat_interval: timing.lead,
             heartbeat_interval: timing.present(),
             failover: timing.failover,

@@ -12,7 +12,7 @@ from lockstep_client import Rejected
 from servers import PATIENT
 
 API, ADMIN = os.environ["API"].split()[0], os.environ["ADMIN"]
-TERMS = {"description": "Will it rain?", "currency": "USD", "cap": "1", "tick": "0.01", "expiryTime": "2100-01-01T00:00:00Z"}
+TERMS = {"description": "Will it rain?", "currency": "USD", "cap": "1", "tick": "0.01", "waitSeconds": 0, "expiryTime": "2100-01-01T00:00:00Z"}
 
 
 class Life:
@@ -65,7 +65,7 @@ class Awaits(Life, Asynchronous):
 
 @unittest.skipUnless(importlib.util.find_spec("ccxt"), "ccxt is not installed")
 class Ccxt(unittest.TestCase):
-    def test_contracts_are_no_markets_and_their_orders_can_be_listed(self) -> None:
+    def test_contracts_are_markets_only_on_request(self) -> None:
         from lockstep_client.ccxt import lockstep
 
         admin, named = lockstep_client.AdminClient(ADMIN, "test", **PATIENT), {"symbol": "HAIL", "reason": "test"}
@@ -78,6 +78,14 @@ class Ccxt(unittest.TestCase):
         self.assertEqual([(order["symbol"], order["remaining"]) for order in exchange.fetch_open_orders()], [("HAIL", 1)])
         self.assertEqual(exchange.fetch_my_trades()[-1]["symbol"], "HAIL")
         self.assertEqual(exchange.fetch_balance()["used"], {"USD": 0.5, "BTC": 0})
+
+        trader = lockstep({"urls": {"api": API}, "apiKey": os.environ["OTHER_TOKEN"], "timeout": 120_000, "options": {"contracts": True}})
+        market = trader.load_markets()["HAIL/USD:USD"]
+        self.assertEqual((market["type"], market["settle"], market["limits"]["price"]["max"]), ("future", "USD", 1))
+        self.assertIn("HAIL/USD:USD", trader.fetch_tickers())
+        [position] = trader.fetch_positions(["HAIL/USD:USD"])
+        self.assertEqual([position[name] for name in ("side", "contracts", "entryPrice", "collateral")], ["short", 1, 0.5, 0.5])
+        self.assertIs(trader.create_order("HAIL/USD:USD", "limit", "buy", 1, 0.1, {"reduceOnly": True})["reduceOnly"], True)
         admin.end_contract(named)
         admin.settle_contract(named | {"price": "1"})
         self.assertEqual([exchange.fetch_ledger("USD")[-1][name] for name in ("type", "amount")], ["settlement", 1])

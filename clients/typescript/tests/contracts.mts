@@ -8,7 +8,7 @@ const named = { symbol, reason: 'test' };
 const operator = new AdminClient(process.env.ADMIN!, 'test', options);
 const [me, other] = [process.env.TOKEN, process.env.OTHER_TOKEN].map((token) => new Client(process.env.API!.split(' ')[0], token, options));
 
-const terms: admin.ListContract = { ...named, description: 'Centimetres of snow', currency: 'USD', cap: '50', tick: '1', expiryTime: '2100-01-01T00:00:00Z' };
+const terms: admin.ListContract = { ...named, description: 'Centimetres of snow', currency: 'USD', cap: '50', tick: '1', waitSeconds: 0, expiryTime: '2100-01-01T00:00:00Z' };
 assert.equal((await operator.listContract(terms)).status, 'done');
 const { instruments } = await me.listInstruments({ kind: 'contract', search: 'centimetres' });
 assert.deepEqual(instruments.map(({ contract }) => [contract?.description, contract?.state]), [[terms.description, 'trading']]);

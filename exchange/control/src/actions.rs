@@ -7,6 +7,7 @@ mod naming;
 mod phrases;
 
 pub use commands::{describe_command, kind_of, kinds};
+pub use contracts::explain_contract_refusal;
 pub use naming::{misnamed_object, with_names};
 
 use exchange_messages::contracts::Contract;
@@ -34,6 +35,8 @@ pub trait Names {
     fn session(&self, id: SessionId) -> Option<String>;
     /// The instrument of a trade.
     fn traded_instrument(&self, trade: exchange_messages::TradeId) -> Option<InstrumentId>;
+    /// The bytes of a draft that waits for its execution.
+    fn draft(&self, id: exchange_messages::drafts::DraftId) -> Option<&[u8]>;
 }
 
 /// Describes the operator action that an event reports, or returns `None` if it reports none. The second
@@ -123,8 +126,15 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         }
         EventData::MarketChanged(body) => (say.market(body.instrument), body.act),
         EventData::DebtsReported(body, _) => (describe_debts(say.attached, say.names), body.act),
-        // The instrument's definition has described the listing, with the attachments that this event lacks.
-        EventData::Executed(_, Command::ListContract(_)) => return None,
+        // The events before this one have described these commands, with the attachments that it lacks.
+        EventData::Executed(_, Command::ListContract(_) | Command::Clarify(_) | Command::ExecuteDraft(_)) => {
+            return None;
+        }
+        EventData::Executed(_, command @ (Command::EndContract(_) | Command::SettleContract(_)))
+            if let Some(echo) = Echo::of(say.attached) =>
+        {
+            (describe_command(&command, echo.attached, names)?, command.act()?)
+        }
         EventData::Executed(_, command) => {
             (describe_command(&command, say.attached, say.names)?, command.act()?)
         }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `agenda`, `calendar_steps` | commands that the leader issues: configuration entries and calendar steps |
 //! | `defined` | tracks the definitions in the log, so that a new leader can resume |
-//! | `commands` | builds operator commands from user input |
+//! | `commands`, `contracts` | build operator commands from user input |
 //! | `actions` | describes operator actions in plain language |
 //! | `trial_balance`, `spreadsheet` | sums balances by group of accounts for operators; CSV cells |
 //! | `period_report` | the trial balance for a period or by value date, and the form in which any trial balance is shown |
@@ -15,6 +15,7 @@ pub mod actions;
 mod agenda;
 mod calendar_steps;
 pub mod commands;
+pub mod contracts;
 mod defined;
 pub mod period_report;
 pub mod spreadsheet;

@@ -11,6 +11,7 @@ use crate::auctions::phases::reject_command;
 use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::contracts::ContractTimers;
 use crate::contracts::orders::ReduceOnlyOrders;
+use crate::contracts::questions::Questions;
 use crate::instruments::{Instruments, MatchingTerms};
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
@@ -32,6 +33,7 @@ use crate::sessions::{Owner, Sessions, has_fix_number};
 use app::EventSink;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
+use cluster::closure::ClosureReason;
 use collections::{Expiries, Expiry, Timer};
 use exchange_messages::attachment::Renumber;
 use exchange_messages::batch::RecalledId;
@@ -39,6 +41,7 @@ use exchange_messages::command::{
     OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
     TransferMoney,
 };
+use exchange_messages::drafts::Drafts;
 use exchange_messages::event::{
     AdministrationRefused, EpochStarted, GatewayOpened, LimitRaised, RejectReason, RulesActivated,
     SessionClosed, SessionOpened,
@@ -75,6 +78,8 @@ pub struct Exchange {
     pub(crate) max_order_age: Nanos,
     pub(crate) instruments: Instruments,
     pub(crate) general_halt: GeneralHalt,
+    pub(crate) questions: Questions,
+    pub(crate) drafts: Drafts,
     pub(crate) sessions: Sessions,
     pub(crate) disconnects: Disconnects,
     pub(crate) ledger: Ledger,
@@ -222,6 +227,8 @@ impl Exchange {
             max_order_age: crate::orders::age::UNLIMITED,
             instruments: Instruments::new(limits.instruments),
             general_halt: GeneralHalt::default(),
+            questions: Questions::default(),
+            drafts: Drafts::default(),
             sessions: Sessions::new(limits.sessions),
             disconnects: Disconnects::new(limits.sessions),
             ledger: Ledger::new(&limits.of_ledger()),
@@ -651,6 +658,9 @@ impl Exchange {
             Command::GatewayPresence(presence) => self.set_gateway_presence(presence, context),
             Command::EpochStart(start) => {
                 self.epoch = input.at.epoch;
+                if self.rules.has_questions() && ClosureReason::of_epoch(start).is_some() {
+                    self.questions.closed_at = Some(input.timestamp);
+                }
                 self.cl_ord_ids.seed(start.nonce ^ start.cluster);
                 self.ledger.set_seed(start.nonce ^ start.cluster);
                 self.ledger.begin_history(context.chain);
@@ -761,17 +771,30 @@ impl Exchange {
             Command::SetFeeTier(command) => self.set_fee_tier(command, context),
             Command::SetMarket(command) => self.set_market(command, context),
             Command::ListContract(body) => {
-                let done = self.list_contract(body, context);
-                self.confirm(body, body.act, done, context);
+                let done = self.list_contracts(&[(body, context.attachments)], context);
+                self.confirm(body, body.act, done.map_err(|refusal| refusal.reason), context);
             }
             Command::EndContract(body) => {
                 let done = self.end_contract(body, context);
                 self.confirm(body, body.act, done, context);
             }
             Command::SettleContract(body) => {
-                let done = self.settle_contract(body, context);
+                let done = self.settle_contracts(&[(body, context.attachments)], context);
+                self.confirm(body, body.act, done.map_err(|refusal| refusal.reason), context);
+            }
+            Command::StopResult(body) => {
+                let done = self.stop_result(body, context);
                 self.confirm(body, body.act, done, context);
             }
+            Command::Clarify(body) => {
+                let done = self.clarify(body, context.attachments, context);
+                self.confirm(body, body.act, done, context);
+            }
+            Command::AddToDraft(body) => {
+                let done = self.drafts.add(body, context.attachments, context.timestamp);
+                self.confirm(body, body.act, done, context);
+            }
+            Command::ExecuteDraft(body) => self.execute_draft(body, context),
             Command::NextSlice(body) => {
                 self.report_next_slice(body.after, context);
                 self.settle_next_slice(body.after, context);

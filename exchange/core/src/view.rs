@@ -51,6 +51,10 @@ pub struct ContractView<'a> {
     pub pool: Money,
     /// The question, or whatever else decides the final price.
     pub description: &'a str,
+    /// Its event, start time and waiting time.
+    pub question: exchange_messages::contracts::QuestionTerms,
+    /// Its result while that waits for its payment, and afterwards if it is void.
+    pub result: Option<exchange_messages::contracts::Announcement>,
 }
 
 impl<'a> BookView<'a> {
@@ -95,7 +99,15 @@ impl Exchange {
             contract: listed.contract,
             pool: listed.pool,
             description: &listed.description,
+            question: self.questions.terms(id),
+            result: self.questions.results.get(&id).copied(),
         })
+    }
+
+    /// The bytes of a draft that is complete, and has not been executed.
+    #[must_use]
+    pub fn draft(&self, id: exchange_messages::drafts::DraftId) -> Option<&[u8]> {
+        self.drafts.get(id)
     }
 
     /// All contracts, by id.

@@ -46,6 +46,11 @@ impl Ledger {
         Ok(())
     }
 
+    /// The risk limits that customers have in an instrument without limits of its own.
+    pub fn general_customer_limits(&self) -> RiskLimits {
+        self.customers.limits.get(&InstrumentId::ALL).copied().unwrap_or_default()
+    }
+
     /// The account that was opened when this participant was created as a customer. `None` if the participant
     /// is not a customer, and always before rules version 7.
     #[inline(always)]

@@ -29,6 +29,7 @@ pub mod command;
 pub mod contracts;
 mod counted_ids;
 pub mod customers;
+pub mod drafts;
 pub mod event;
 pub mod extension;
 pub mod holdings;

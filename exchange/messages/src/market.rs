@@ -336,6 +336,12 @@ impl MarketTerms {
     }
 }
 
+/// Whether these attachments have a fee schedule with a rate other than zero.
+#[must_use]
+pub fn has_fees(attached: Attachments<'_>) -> bool {
+    attached.get(AttachmentKind::FeeSchedule).is_some_and(|rates| rates.iter().any(|byte| *byte != 0))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -270,4 +270,10 @@ behaviours! {
     has_journal_of_balances since 11;
     /// In the reports, the trades and orders of all contracts share one folder.
     contracts_share_a_folder since 11;
+    /// A contract can have texts, an event, a start time and a result that waits, and its terms must fit its cap.
+    has_questions since 11;
+    /// An order in a contract can be sized by an amount, and its value is what it costs: nothing if it only closes.
+    values_contract_orders_by_cost since 11;
+    /// Mass quotes and their protection cover contracts.
+    quotes_contracts since 11;
 }

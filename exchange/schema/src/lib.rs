@@ -11,7 +11,7 @@ pub use format::{format_attachments, format_command, format_event, format_frame,
 use cluster::schema::CommandSummary;
 use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement, Schema};
 use exchange_messages::batch::Operations;
-use exchange_messages::operators::{AllKeys, SCOPED_SINCE, Unchanged};
+use exchange_messages::operators::SCOPED_SINCE;
 use exchange_messages::quotes::QuoteEntry;
 use exchange_messages::{Command, ExchangeFrame};
 use std::fmt;
@@ -59,6 +59,10 @@ impl Schema for ExchangeSchema {
         permissions::requirement(command)
     }
 
+    fn proposed_kind(&self, encoded: &AdminCommand) -> u8 {
+        if let Ok(Command::ExecuteDraft(draft)) = encoded.command() { draft.purpose } else { encoded.kind }
+    }
+
     fn priority(&self, command: &AdminCommand) -> Priority {
         permissions::priority(command)
     }
@@ -101,9 +105,14 @@ impl ExchangeAdminCommand for AdminCommand {
 /// The command cannot be decoded; see [`ExchangeAdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
     let command = encoded.command()?;
-    if encoded.attachments().value::<AllKeys>().is_some()
-        || encoded.attachments().value::<Unchanged>().is_some()
-    {
+    // Attachments that earlier rules would silently ignore.
+    let of_rules_11 = {
+        use exchange_messages::AttachmentKind::{
+            AllKeys, Category, QuestionRules, QuestionTerms, Source, Unchanged, Void, WholeEvent,
+        };
+        [AllKeys, Unchanged, QuestionTerms, QuestionRules, Source, Category, Void, WholeEvent]
+    };
+    if of_rules_11.into_iter().any(|kind| encoded.attachments().get(kind).is_some()) {
         return Ok(SCOPED_SINCE);
     }
     let needs_floor = match command {

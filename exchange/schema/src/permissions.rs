@@ -13,7 +13,7 @@ type Row = (u8, OperatorPermission, bool);
 
 /// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
 #[rustfmt::skip]
-const COMMANDS: [Row; 43] = [
+const COMMANDS: [Row; 45] = [
     // `define`: lists an instrument. One without fees reaches no money.
     (CommandKind::DefineInstrument as u8, Market, true),
     // `halt`, `phase`: changes the trading phase.
@@ -30,6 +30,8 @@ const COMMANDS: [Row; 43] = [
     (CommandKind::ListContract as u8, Market, true),
     // `contract end`: stops trading in a contract, or changes its expiry.
     (CommandKind::EndContract as u8, Market, false),
+    // `contract clarify`: adds to a contract's rules.
+    (CommandKind::Clarify as u8, Market, false),
     // `participant`: stops a participant's trading, or allows it.
     (CommandKind::SetTrading as u8, Market, false),
     // `cancel`: cancels an order.
@@ -48,8 +50,10 @@ const COMMANDS: [Row; 43] = [
     (CommandKind::MoveMoney as u8, Money, false),
     // `deposit`, `withdraw`: moves shares.
     (CommandKind::MoveShares as u8, Money, false),
-    // `contract settle`: names a contract's final price, and pays its positions.
+    // `contract settle`: announces a contract's final price, at which its positions are paid.
     (CommandKind::SettleContract as u8, Money, false),
+    // `contract stop`: withdraws a final price before it pays. One operator is always enough.
+    (CommandKind::StopResult as u8, Money, false),
     // `limits`: sets the risk limits of an account.
     (CommandKind::SetLimits as u8, Money, false),
     // `account`: freezes, closes or reopens an account, or allows an overdraft.
@@ -107,12 +111,13 @@ const COMMANDS: [Row; 43] = [
 /// applied before.
 fn sets_fees(encoded: &AdminCommand) -> bool {
     let schedule = encoded.attachments().get(AttachmentKind::FeeSchedule);
-    let has_rates = schedule.is_some_and(|rates| rates.iter().any(|byte| *byte != 0));
+    let has_rates = exchange_messages::market::has_fees(encoded.attachments());
     match encoded.command() {
         Ok(Command::DefineInstrument(body)) => {
             (body.terms.maker_fee, body.terms.taker_fee) != (0, 0) || has_rates
         }
         Ok(Command::ListContract(_)) => has_rates,
+        Ok(Command::ExecuteDraft(body)) => body.has_fees != 0,
         _ => schedule.is_some(),
     }
 }
@@ -125,6 +130,7 @@ fn is_harmless(encoded: &AdminCommand) -> bool {
     let Ok(command) = encoded.command() else { return false };
     match command {
         Command::DefineInstrument(_) | Command::SetMarket(_) | Command::ListContract(_) => true,
+        Command::AddToDraft(_) | Command::ExecuteDraft(_) => true,
         // A command that withdraws a four-eyes proposal carries only the kind of the proposed command. It
         // cannot show whether a proposed instrument had fees, so withdrawing any such proposal counts as
         // harmless.
@@ -141,17 +147,23 @@ fn is_harmless(encoded: &AdminCommand) -> bool {
 }
 
 pub(crate) fn requirement(command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
-    let withdrawn = match command.command() {
-        Ok(Command::WithdrawProposal(body)) => Some(body.proposed),
-        _ => None,
+    use CommandKind::{Clarify, ListContract, SettleContract};
+    let is_draftable = |kind| [ListContract as u8, SettleContract as u8, Clarify as u8].contains(&kind);
+    // The kind whose permission is needed, and whether the command cannot do more than hold something up.
+    let (kind, is_withdrawal) = match command.command() {
+        Ok(Command::WithdrawProposal(body)) => (body.proposed, true),
+        Ok(Command::AddToDraft(body)) if is_draftable(body.purpose) => (body.purpose, true),
+        Ok(Command::ExecuteDraft(body)) if is_draftable(body.purpose) => (body.purpose, false),
+        Ok(Command::StopResult(_)) => (command.kind, true),
+        _ => (command.kind, false),
     };
-    let row = COMMANDS.into_iter().find(|(kind, ..)| *kind == withdrawn.unwrap_or(command.kind));
+    let row = COMMANDS.into_iter().find(|(known, ..)| *known == kind);
     let (kind, permission, can_reach) = row.ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
     Ok(Requirement {
         permission,
         reaches_money: sets_fees(command) || (can_reach && !is_harmless(command)),
         is_signup: kind == CommandKind::CreateCustomer as u8,
-        is_withdrawal: withdrawn.is_some(),
+        is_withdrawal,
     })
 }
 
@@ -160,10 +172,10 @@ pub(crate) fn priority(command: &AdminCommand) -> Priority {
         Ok(Command::SetPhase(body)) => body.phase == Phase::Halted,
         Ok(Command::SetTrading(body)) => body.trading == Trading::Stopped,
         Ok(Command::EndContract(body)) => wire::Nanos(0) == { body.at },
-        Ok(Command::RevokeKey(_) | Command::WithdrawProposal(_)) => true,
+        Ok(Command::RevokeKey(_) | Command::WithdrawProposal(_) | Command::StopResult(_)) => true,
         Ok(Command::TrustSession(body)) => body.token == TokenHash::NONE,
         Ok(Command::SetSession(body)) => body.login.password == TokenHash::NONE,
-        Ok(Command::CreateCustomer(_)) => return Priority::Bulk,
+        Ok(Command::CreateCustomer(_) | Command::AddToDraft(_)) => return Priority::Bulk,
         _ => false,
     };
     if is_urgent { Priority::Urgent } else { Priority::Normal }
@@ -206,10 +218,11 @@ mod tests {
     #[test]
     fn exactly_the_commands_of_operators_need_a_permission() {
         for kind in CommandKind::ALL {
-            use CommandKind::{AuditNote, Propose, WithdrawProposal};
-            // A proposal and its withdrawal need the permission of the proposed command. Only supervisors
+            use CommandKind::{AddToDraft, AuditNote, ExecuteDraft, Propose, WithdrawProposal};
+            // A proposal, its withdrawal and a draft need the permission of the commands in them. Only supervisors
             // issue audit notes.
-            let has_none = !kind.from_operator() || matches!(kind, Propose | WithdrawProposal | AuditNote);
+            let has_none = !kind.from_operator()
+                || matches!(kind, Propose | WithdrawProposal | AuditNote | AddToDraft | ExecuteDraft);
             assert_eq!(of_kind(*kind as u8).requirement(&ExchangeSchema).is_err(), has_none, "{kind:?}");
         }
     }

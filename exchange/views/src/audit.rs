@@ -7,12 +7,12 @@
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
-use exchange_control::actions::{describe_command, describe_event, kind_of};
-use exchange_messages::EventData;
-use exchange_messages::event::RejectReason;
+use exchange_control::actions::{describe_command, describe_event, explain_contract_refusal, kind_of};
+use exchange_messages::event::{AdministrationRefused, RejectReason};
 use exchange_messages::operators::Echo;
+use exchange_messages::{Command, EventData};
 use wire::operators::{Approval, OperatorAction, Receipt};
-use wire::{Event, Nanos, Seq};
+use wire::{Attachments, Event, Nanos, Seq};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The prefix of the record that names the operator who approved a command.
@@ -99,11 +99,16 @@ impl ExchangeState {
     pub(crate) fn record_audit(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         let (header, attached) = (event.header(), event.attachments());
         let (receipt, echo) = (attached.value::<Receipt>(), Echo::of(attached));
+        // The parts of a draft have no effect. The entry of its execution says what it did.
+        if let (EventData::Executed(_, Command::AddToDraft(body)), Some(echo)) = (data, echo) {
+            _ = self.drafts.add(body, echo.attached, header.timestamp);
+            return;
+        }
         let (effect, reported) = match (describe_event(event, self), data) {
             (Some(described), _) => described,
             (None, _) if receipt.is_none() && echo.is_none() => return,
             (None, EventData::AdministrationRefused(body)) => {
-                (refusal(body.reason), OperatorAction::default())
+                (refusal(body, attached), OperatorAction::default())
             }
             (None, _) => (String::new(), OperatorAction::default()),
         };
@@ -123,13 +128,17 @@ impl ExchangeState {
                 &AuditRecord::new(header.timestamp, header.cause_seq, attribution, fact),
             );
         }
+        if let EventData::Executed(_, Command::ExecuteDraft(body)) = data {
+            self.drafts.0.remove(&body.draft);
+        }
     }
 }
 
-fn refusal(reason: RejectReason) -> String {
-    match reason {
+fn refusal(refused: &AdministrationRefused, attached: Attachments<'_>) -> String {
+    match refused.reason {
+        _ if let Some((_, text)) = explain_contract_refusal(refused, attached) => format!("{REFUSED}{text}"),
         RejectReason::DuplicateClOrdId => format!("{REFUSED}it was done before under this id"),
-        _ => format!("{REFUSED}{}", exchange_schema::format_rejection(reason)),
+        reason => format!("{REFUSED}{}", exchange_schema::format_rejection(reason)),
     }
 }
 

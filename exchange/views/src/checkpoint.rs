@@ -8,11 +8,13 @@ use crate::state::{ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
 use exchange_messages::customers::FIRST_CREATED;
+use exchange_messages::drafts::{Draft, DraftId};
 use exchange_messages::{ExchangeRules, ParticipantId};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
 use store::Checksums;
 use wire::{Nanos, SessionId};
+use zerocopy::{FromBytes, IntoBytes};
 
 /// The checkpoint format version. Appending fields does not change it, so that checkpoints from earlier
 /// releases stay readable.
@@ -69,6 +71,7 @@ impl Persist for LogKey {
             Self::Positions(participant) => (18_u8, participant).save(to),
             Self::Journal => 19_u8.save(to),
             Self::DatedJournal => 20_u8.save(to),
+            Self::ClosedPositions(participant) => (21_u8, participant).save(to),
         }
     }
 
@@ -95,6 +98,7 @@ impl Persist for LogKey {
             18 => Self::Positions(from.read()?),
             19 => Self::Journal,
             20 => Self::DatedJournal,
+            21 => Self::ClosedPositions(from.read()?),
             _ => return Err(wrong),
         })
     }
@@ -210,6 +214,15 @@ impl ExchangeState {
         if self.rules.has_journal_of_balances() {
             self.executed.earlier.save(to);
             self.journal.save(to);
+            self.ledger.contracts.save_questions(to);
+            let draft = |(id, draft): (&DraftId, &Draft)| {
+                (
+                    Bytes([id.as_bytes(), IntoBytes::as_bytes(&draft.by)].concat()),
+                    draft.until,
+                    Bytes(draft.bytes.clone()),
+                )
+            };
+            self.drafts.0.iter().map(draft).collect::<Vec<_>>().save(to);
         }
     }
 
@@ -260,7 +273,11 @@ impl ExchangeState {
             if self.sessions_with_orders.as_ref().map_or_else(may_have_traded, |used| used.contains(&session))
             {
                 logs.extend([LogKey::Orders, LogKey::Executions].map(|log| log(Owner::Participant(owner))));
-                logs.extend((!ledger.contracts.all().is_empty()).then_some(LogKey::Positions(owner)));
+                let has_contracts = !ledger.contracts.all().is_empty();
+                logs.extend(has_contracts.then_some(LogKey::Positions(owner)));
+                logs.extend(
+                    (has_contracts && self.rules.has_questions()).then_some(LogKey::ClosedPositions(owner)),
+                );
             }
         }
         let accounts = ledger.money.keys().map(|key| key.0).chain(ledger.shares.keys().map(|key| key.0));
@@ -369,6 +386,12 @@ impl ExchangeState {
         }
         if !from.is_empty() {
             (self.executed.earlier, self.journal) = from.read()?;
+            self.ledger.contracts.restore_questions(from)?;
+            for (Bytes(names), until, Bytes(bytes)) in from.read::<Vec<_>>()? {
+                let (id, by) = DraftId::read_from_prefix(&names).map_err(|_| from.malformed())?;
+                let by = FromBytes::read_from_bytes(by).map_err(|_| from.malformed())?;
+                self.drafts.0.insert(id, Draft { by, until, bytes });
+            }
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =

@@ -192,6 +192,10 @@ impl Names for ExchangeState {
     fn traded_instrument(&self, trade: TradeId) -> Option<InstrumentId> {
         self.orders.execution(trade).map(|execution| execution.instrument)
     }
+
+    fn draft(&self, id: exchange_messages::drafts::DraftId) -> Option<&[u8]> {
+        self.drafts.get(id)
+    }
 }
 
 impl Persist for Directory {

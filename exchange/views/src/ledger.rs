@@ -209,7 +209,7 @@ impl Ledger {
             EventData::TradeCorrected(body) => self.correct(at, &body.trade, orders),
             EventData::ContractChanged(body) => {
                 self.set_pool(body.instrument, body.pool);
-                self.contracts.change(body);
+                self.contracts.change(body, at, event.attachments());
                 if self.contracts.is_removed(body.instrument) {
                     self.markets.remove(body.instrument);
                 }

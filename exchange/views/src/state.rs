@@ -110,8 +110,10 @@ pub struct ExchangeState {
     pub key_encoding: KeyEncoding,
     /// The best encoding that the active rules allow, which the next trading day will use.
     pub(crate) next_key_encoding: KeyEncoding,
+    /// The drafts of operators, so that an approver can see what they would do.
+    pub drafts: exchange_messages::drafts::Drafts,
     /// The open positions in contracts. Like `wallet`, they are maintained only if this node has API keys.
-    pub(crate) positions: Positions,
+    pub positions: Positions,
     /// The newest instrument with each symbol, which may be a removed contract.
     pub(crate) symbols: BTreeMap<Symbol, InstrumentId>,
 }
@@ -231,6 +233,7 @@ impl ExchangeState {
             hashed_keys: Arc::default(),
             key_encoding: KeyEncoding::Printable,
             next_key_encoding: KeyEncoding::Printable,
+            drafts: Default::default(),
             positions: Positions::new(),
             symbols: BTreeMap::new(),
         }

@@ -18,7 +18,7 @@ pub struct ShowArgs {
     /// Show only this contract, and its positions.
     symbol: Option<String>,
     /// Show only the contracts in this state. Settled ones leave the exchange when the day ends, and stay in the reports.
-    #[arg(long, value_parser = ["trading", "ended", "settling", "settled"], conflicts_with = "symbol")]
+    #[arg(long, value_parser = ["trading", "ended", "announced", "settling", "settled"], conflicts_with = "symbol")]
     state: Option<String>,
     /// The cluster's configuration.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
@@ -50,8 +50,15 @@ impl ShowArgs {
         if self.json {
             return Ok(writeln!(out, "{document:#}")?);
         }
-        let titles = ["symbol", "description", "state", "expiry", "currency", "cap", "final_price", "pool"];
-        write_table(out, &titles, 5, cells(&document["contracts"], &titles))?;
+        // Most contracts have no event, and only a waiting result has a time of payment.
+        let is_used = |title: &&str| {
+            document["contracts"].as_array().into_iter().flatten().any(|found| !found[*title].is_null())
+        };
+        let mut titles = vec!["symbol", "description", "state", "expiry", "currency"];
+        titles.extend(["event", "payment_time"].into_iter().filter(is_used));
+        let texts = titles.len();
+        titles.extend(["cap", "final_price", "pool"]);
+        write_table(out, &titles, texts, cells(&document["contracts"], &titles))?;
         if self.symbol.is_some() {
             let titles = ["account", "position", "entry_price", "realized", "unrealized"];
             writeln!(out)?;
@@ -72,14 +79,21 @@ pub(super) fn contract(exchange: &Exchange, id: InstrumentId) -> Option<Value> {
     let (view, terms) = (exchange.contract(id)?, exchange.instrument(id)?.terms);
     let ((code, decimals), contract) = (exchange.currency(terms.currency)?, view.contract);
     let price = |price: Price| decimal(price.0, terms.price_decimals);
+    let time = |time| moment(time).replace(".000000000", "");
+    let waiting = view.result.filter(|_| contract.state == ContractState::Ended);
     Some(json!({
         "symbol": terms.symbol.to_string(),
         "description": view.description,
-        "state": contract.state.name(),
-        "expiry": moment(contract.expiry).replace(".000000000", ""),
+        "event": Some(view.question.event).filter(|event| !event.is_empty()).map(|event| event.to_string()),
+        "state": waiting.map_or(contract.state.name(), |_| "announced"),
+        "start": Some(view.question.start).filter(|start| *start != Nanos(0)).map(time),
+        "wait_seconds": view.question.wait.0.div_ceil(Nanos::SECOND.0),
+        "payment_time": waiting.and_then(|result| result.payment_time()).map(time),
+        "void": view.result.is_some_and(|result| result.is_void != 0),
+        "expiry": time(contract.expiry),
         "currency": code.to_string(),
         "cap": price(contract.cap),
-        "final_price": (contract.state >= ContractState::Settling).then(|| price(contract.final_price)),
+        "final_price": (contract.state >= ContractState::Settling).then_some(contract.final_price).or(waiting.map(|it| it.price)).map(price),
         "pool": decimal(view.pool.0, decimals),
     }))
 }

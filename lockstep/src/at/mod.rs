@@ -4,11 +4,14 @@
 use anyhow::Context;
 use app::Replica;
 use archive::SnapshotStore;
+use cluster::AdminCommand;
 pub(crate) use cluster_console::Time;
 use cluster_console::replay::{Span, execute, fresh};
 use engine_state::snapshots;
 use exchange::{Exchange, Limits};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_messages::Command;
+use exchange_messages::drafts::{self, DraftId};
 use exchange_state::{PointInTimeReplay, limits_of};
 use journal::{Expected, Stream, scan_with_archive};
 use node::Configuration;
@@ -92,6 +95,21 @@ fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange
         past.state_at(at, last).map(drop)
     })?;
     past.take().context("the replay has produced no state")
+}
+
+/// The commands of a draft that an operator has uploaded to a running cluster.
+///
+/// # Errors
+/// No logger responds, or the cluster does not have the draft.
+pub fn draft_at_loggers(config: &Path, id: DraftId) -> anyhow::Result<Vec<AdminCommand>> {
+    let replica = state_at_loggers(config, Nanos(u64::MAX))?;
+    let commands = replica.machine().draft(id).and_then(drafts::commands);
+    let commands =
+        commands.with_context(|| format!("the draft {id} was executed already, or has expired"))?;
+    let encode = |(command, attached): (Command<'_>, _)| {
+        AdminCommand { kind: command.kind() as u8, body: command.body_bytes().to_vec() }.with(attached)
+    };
+    Ok(commands.into_iter().map(encode).collect())
 }
 
 /// Reconstructs, from a log directory, the state after the last frame with a timestamp at or before `at`.

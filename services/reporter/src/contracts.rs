@@ -174,7 +174,9 @@ impl RecordBuilder {
     /// Remembers the description, if the event defines a contract.
     pub(crate) fn record_description(&mut self, event: &Event<'_>, id: InstrumentId) {
         if id.is_contract() && matches!(event.data(), Ok(EventData::InstrumentDefined(_))) {
-            self.contracts.descriptions.insert(id, Bytes(contracts::description(event.attachments()).into()));
+            self.contracts
+                .descriptions
+                .insert(id, Bytes(contracts::Text::Description.of(event.attachments()).into()));
         }
     }
 

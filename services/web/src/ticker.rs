@@ -53,6 +53,10 @@ pub(crate) struct Ticker {
     /// The 24-hour price change, as a percentage of `open`.
     #[schema(format = "decimal")]
     pub(crate) change_percent: Option<String>,
+    /// Only for a contract: the quantity of all long positions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = "decimal")]
+    pub(crate) open_interest: Option<String>,
 }
 
 impl Ticker {
@@ -78,6 +82,11 @@ impl Ticker {
             volume: decimals.qty_text(day.map_or(Qty(0), |day| day.volume)),
             change: change.map(|change| amount(change, decimals.price)),
             change_percent: day.map(percent),
+            open_interest: state
+                .ledger
+                .contracts
+                .get(id)
+                .map(|listed| crate::contracts::open_interest(listed, state)),
         }
     }
 }

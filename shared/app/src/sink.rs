@@ -286,6 +286,12 @@ impl EventSink {
         self.count == 0
     }
 
+    /// The position of the command whose events these are.
+    #[must_use]
+    pub fn cause(&self) -> Position {
+        self.cause
+    }
+
     /// The sequence number that the next event will get in the event stream.
     #[inline]
     #[must_use]

@@ -270,7 +270,8 @@ impl SignedInstruction {
         let mut attached = AttachmentBuffer::of(&Receipt { id: !id, act });
         attached.add_bytes(ClusterAttachmentKind::Instruction, &control::encode(self).ok()?);
         let proposal =
-            AdminCommand::of(&Propose { id, until, proposed: command.kind, act }).with(attached.get());
+            AdminCommand::of(&Propose { id, until, proposed: schema.proposed_kind(&command), act })
+                .with(attached.get());
         let request = OperatorRequest::Command(proposal);
         (!command.parts(schema).1.is_empty()).then_some(Instruction {
             cluster,

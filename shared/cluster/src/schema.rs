@@ -106,6 +106,11 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
         Ok(Requirement::of(if activates { OperatorPermission::Nodes } else { OperatorPermission::Recovery }))
     }
 
+    /// The kind under which a command is proposed, which decides who may withdraw the proposal.
+    fn proposed_kind(&self, command: &AdminCommand) -> u8 {
+        command.kind
+    }
+
     /// The command's priority when several instructions are waiting for the supervisors.
     fn priority(&self, _command: &AdminCommand) -> Priority {
         Priority::Normal

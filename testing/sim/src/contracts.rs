@@ -7,10 +7,15 @@ use super::{HistoryChecker, Simulation};
 use cluster::{AdminCommand, OperatorRequest};
 use exchange_messages::ExchangeEvent;
 use exchange_messages::attachment::EndOfSlice;
-use exchange_messages::command::{EndContract, ListContract, SettleContract};
-use exchange_messages::contracts::{ContractState, PositionChange, PositionShrank, ReduceOnly};
+use exchange_messages::command::{AddToDraft, EndContract, ExecuteDraft, ListContract, SettleContract};
+use exchange_messages::contracts::{
+    Announcement, ContractState, PositionChange, PositionShrank, QuestionTerms, ReduceOnly, WholeEvent,
+};
+use exchange_messages::drafts::{self, DraftId};
 use exchange_messages::market::Fees;
-use exchange_messages::{AttachmentKind, CurrencyId, EventData, InstrumentId, Price, Qty, Symbol};
+use exchange_messages::{
+    AttachmentKind, CommandKind, CurrencyId, EventData, InstrumentId, Price, Qty, Symbol,
+};
 use simulator::clock::START;
 use simulator::history::{Verdict, broken};
 use simulator::operator::operator;
@@ -19,10 +24,13 @@ use wire::operators::OperatorAction;
 use wire::{AttachmentBuffer, Event, Nanos, ReasonText, SessionId};
 use zerocopy::IntoBytes;
 
-/// The contracts' symbols and final prices. All have a cap of 1.00.
+/// The contracts' symbols and final prices. All have a cap of 1.00. The first two are the outcomes of one event.
 pub(crate) const CONTRACTS: [(&str, Price); 3] = [("YES", Price(100)), ("NO", Price(0)), ("VOID", Price(37))];
 /// This one is left to expire. The operator ends it only if it is overdue, because the log's time can stand still.
 const EXPIRING: usize = 1;
+const OUTCOMES: usize = 2;
+/// How long the event's result waits. Every change of leader starts that again.
+const WAIT: Nanos = Nanos::from_millis(150);
 const OVERDUE: Nanos = Nanos::from_millis(300);
 
 /// What the committed history says of contracts.
@@ -75,6 +83,13 @@ pub(super) fn count(event: &Event<'_>) {
         {
             trace::count("settlement sliced");
         }
+        Ok(EventData::ContractChanged(body)) if attached.value::<Announcement>().is_some() => {
+            trace::count(if body.act.by == operator() {
+                "result announced"
+            } else {
+                "result's wait started again"
+            });
+        }
         Ok(EventData::ContractChanged(body)) if body.contract.state == ContractState::Ended => {
             trace::count(if body.act.by == operator() {
                 "contract ended by the operator"
@@ -112,28 +127,51 @@ impl ContractOperator for Simulation {
 
     fn next_step_of(&self, nth: usize) -> Option<AdminCommand> {
         let (symbol, price) = CONTRACTS[nth];
+        let whole = WholeEvent(Symbol::new(b"EVENT").expect("short"));
         let act = OperatorAction { by: operator(), why: ReasonText::new(b"a contract").expect("short") };
         // The first two end while faults still strike.
         let due = Nanos(self.plan.fault_period.0 / 4 * (nth as u64 + 2));
         let ends = if nth == EXPIRING { due.saturating_add(OVERDUE) } else { due };
         match self.checker.contract(symbol) {
-            None => {
-                let expiry = if nth == EXPIRING && self.now() < due {
-                    START.saturating_add(due)
-                } else {
-                    Nanos(u64::MAX)
-                };
-                Some(listing(symbol, expiry, act))
+            None if nth < OUTCOMES => {
+                let due = Nanos(self.plan.fault_period.0 / 4 * (EXPIRING as u64 + 2));
+                let expiry = if self.now() < due { START.saturating_add(due) } else { Nanos(u64::MAX) };
+                // One of the two slots uploads the draft, and the other executes it.
+                Some(event_listing(whole.0, expiry, act)[nth].clone())
             }
+            None => Some(listing(symbol, Nanos(u64::MAX), act)),
             Some((instrument, ContractState::Trading)) if self.now() >= ends => {
                 Some(AdminCommand::of(&EndContract { instrument, at: Nanos(0), act }))
             }
+            Some((instrument, ContractState::Ended | ContractState::Settling)) if nth < OUTCOMES => (price
+                != Price(0))
+            .then(|| AdminCommand::of_with(&SettleContract { instrument, price, act }, &whole)),
             Some((instrument, ContractState::Ended | ContractState::Settling)) => {
                 Some(AdminCommand::of(&SettleContract { instrument, price, act }))
             }
             Some(_) => None,
         }
     }
+}
+
+/// The upload and the execution of the draft that lists the event. Only the outcome that is left to expire gets `expiry`.
+fn event_listing(event: Symbol, expiry: Nanos, act: OperatorAction) -> [AdminCommand; OUTCOMES] {
+    let (mut bytes, purpose) = (Vec::new(), CommandKind::ListContract as u8);
+    for (nth, (symbol, _)) in CONTRACTS[..OUTCOMES].iter().enumerate() {
+        let plain = listing(symbol, if nth == EXPIRING { expiry } else { Nanos(u64::MAX) }, act);
+        let ((body, own), mut attached) =
+            (plain.parts(&exchange_schema::ExchangeSchema), AttachmentBuffer::default());
+        attached.set(own);
+        attached.add(&QuestionTerms { event, wait: WAIT, ..QuestionTerms::default() });
+        attached.add_bytes(AttachmentKind::EventTitle, if nth == 0 { b"Which?" } else { b"" });
+        drafts::append(&mut bytes, purpose, body, attached.get());
+    }
+    let (draft, mut part) = (DraftId::of(&bytes), AttachmentBuffer::default());
+    part.add_bytes(AttachmentKind::DraftPart, &bytes);
+    [
+        AdminCommand::of(&AddToDraft { draft, offset: 0, purpose, act }).with(part.get()),
+        AdminCommand::of(&ExecuteDraft { draft, purpose, has_fees: 1, act }),
+    ]
 }
 
 pub(crate) fn listing(symbol: &str, expiry: Nanos, act: OperatorAction) -> AdminCommand {

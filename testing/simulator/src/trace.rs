@@ -148,6 +148,7 @@ pub const OF_CONTRACTS: &[(&str, &str)] = &[
     ("contract ended by the operator", ""),
     ("reduce-only order filled", ""),
     ("reduce-only order cancelled", ""),
+    ("result announced", ""),
     ("settlement sliced", ""),
     ("client learnt of a settlement", ""),
 ];

@@ -109,6 +109,10 @@ pub fn describe_command(
         }
         Command::EndContract(body) => say.end_contract(body.instrument, body.at),
         Command::SettleContract(body) => say.settle_contract(body.instrument, body.price),
+        Command::StopResult(body) => format!("stop the result of {}", say.symbol(body.instrument)),
+        Command::Clarify(body) => say.clarify(body.instrument),
+        Command::AddToDraft(body) => format!("upload a part of the draft {}", body.draft),
+        Command::ExecuteDraft(body) => say.execute_draft(body.draft),
         Command::SetFeeTier(body) => say.tier(body.participant, body.tier),
         Command::CreateCustomer(body) => {
             let key = if { body.token } == TokenHash::NONE {

@@ -23,6 +23,8 @@ fn instrument_of(command: &Command<'_>) -> Option<InstrumentId> {
         Command::SetCustomerLimits(body) => body.instrument,
         Command::EndContract(body) => body.instrument,
         Command::SettleContract(body) => body.instrument,
+        Command::StopResult(body) => body.instrument,
+        Command::Clarify(body) => body.instrument,
         Command::MassCancelFor(body) if body.scope == MassScope::Instrument => InstrumentId(body.subject),
         _ => return None,
     })

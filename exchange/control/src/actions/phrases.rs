@@ -163,7 +163,7 @@ impl Phrases<'_> {
 
     pub(super) fn phase(&self, id: InstrumentId, phase: Phase) -> String {
         let except = self.attached.value().map_or("", |KeepHalts(_)| ", unless halted");
-        format!("set the phase of {} to {}{except}", self.symbol(id), word(phase))
+        format!("set the phase of {} to {}{except}", self.contract_or_event(id), word(phase))
     }
 
     pub(super) fn reference(&self, id: InstrumentId, price: Price) -> String {

@@ -132,6 +132,7 @@ impl Exchange {
 
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {
         let SetBands { instrument: id, mut bands, act, .. } = *command;
+        let fits_cap = self.bands_fit_cap(id, bands);
         let Some(instrument) = self.instruments.get_mut(id) else {
             return reject_command(CommandKind::SetBands, RejectReason::UnknownInstrument, context);
         };
@@ -140,6 +141,9 @@ impl Exchange {
         };
         if id.is_contract() && controls.is_some_and(|controls| controls != PriceControls::default()) {
             return reject_command(CommandKind::SetBands, RejectReason::UnsupportedOrder, context);
+        }
+        if !fits_cap {
+            return reject_command(CommandKind::SetBands, RejectReason::PriceTooLarge, context);
         }
         if { bands.reference } != Price(0) {
             instrument.set_reference(bands.reference, self.trades.last, self.rules);
@@ -173,12 +177,16 @@ impl Exchange {
         if context.sender.gateway != wire::OPERATORS || !self.rules.checks_names_of_objects() {
             return None;
         }
-        if let Some(NamedInstrument { instrument, symbol }) = context.attachments.value()
+        self.misnamed_in(context.attachments)
+    }
+
+    pub(crate) fn misnamed_in(&self, attached: wire::Attachments<'_>) -> Option<RejectReason> {
+        if let Some(NamedInstrument { instrument, symbol }) = attached.value()
             && self.instruments.get(instrument).is_some_and(|found| { found.terms.symbol } != symbol)
         {
             return Some(RejectReason::UnknownInstrument);
         }
-        let NamedCurrency { currency, code } = context.attachments.value()?;
+        let NamedCurrency { currency, code } = attached.value()?;
         (self.ledger.accounts.currency(currency)?.code != code).then_some(RejectReason::UnknownCurrency)
     }
 

@@ -59,16 +59,21 @@ impl Exchange {
                 })
             };
             if phase == Phase::Closed { self.closing_all(move_all) } else { move_all(self) }
-        } else if self.instruments.get(instrument).is_some() {
-            // An instrument that is halted by name during a general halt stays halted after it.
-            phase == Phase::Halted && self.general_halt.instruments.remove(&instrument)
-                || self.move_instrument(instrument, command, is_kept, context)
+        } else if self.instruments.get(instrument).is_some()
+            && let Ok((named, _)) = self.named_contracts(instrument, context.attachments)
+        {
+            named.into_iter().fold(false, |moved, id| {
+                // An instrument that is halted by name during a general halt stays halted after it.
+                let was_general = phase == Phase::Halted && self.general_halt.instruments.remove(&id);
+                moved | (was_general || self.move_instrument(id, command, is_kept, context))
+            })
         } else {
             return reject_command(CommandKind::SetPhase, RejectReason::UnknownInstrument, context);
         };
         if !has_moved {
             reject_command(CommandKind::SetPhase, RejectReason::PhaseNotReachable, context);
         }
+        self.hold_or_release_results(command.act, context);
     }
 
     /// Applies a phase command to one instrument. Returns false if the instrument is unknown or delisted, or
@@ -76,7 +81,7 @@ impl Exchange {
     fn move_instrument(
         &mut self,
         id: InstrumentId,
-        &SetPhase { phase, act, .. }: &SetPhase,
+        &SetPhase { instrument: named, phase, act, .. }: &SetPhase,
         keeps_halt: bool,
         context: &mut CommandContext<'_>,
     ) -> bool {
@@ -86,6 +91,14 @@ impl Exchange {
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
         let is_halt =
             matches!((from, phase), (Phase::Continuous, Phase::Halted) | (Phase::Halted, Phase::Continuous));
+        if id.is_contract()
+            && !is_scheduled
+            && !(keeps_halt && from == Phase::Halted)
+            && let Some(phase) = self.idle_contract_phase(id, from, phase, named != InstrumentId::ALL)
+        {
+            self.announce_phase(id, phase, act, context);
+            return true;
+        }
         if id.is_contract() && (is_scheduled || !is_halt) {
             return false;
         }

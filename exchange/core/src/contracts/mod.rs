@@ -1,27 +1,36 @@
-//! The life of a bounded contract: its listing, its end, and its removal (docs/internals/matching.md, section 17). Since
+//! The life of a bounded contract: its start, its end, and its removal (docs/internals/matching.md, section 17). Since
 //! rules version 10.
 //!
 //! To the matcher, a contract is an instrument with risk checks only, so it never takes the fast path. [`orders`] adds its
-//! checks and the ledger its money. [`settlement`] pays the positions at the end.
+//! checks and the ledger its money. [`results`] announces the final price, and [`settlement`] pays the positions.
 
 pub(crate) mod audit;
+mod drafts;
+mod listing;
 pub(crate) mod orders;
+pub(crate) mod questions;
+mod results;
 pub(crate) mod settlement;
 
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::mass_cancel::OrderScope;
 use crate::orders::pending_cancels::SLICE_TIMEOUT;
-use exchange_messages::ExchangeRules;
-use exchange_messages::command::{EndContract, ListContract};
-use exchange_messages::contracts::{Contract, ContractState};
-use exchange_messages::event::{CancelReason, ContractChanged, InstrumentDefined, RejectReason};
-use exchange_messages::market::MarketTerms;
+use exchange_messages::command::{Clarify, EndContract};
+use exchange_messages::contracts::{Contract, ContractState, Text, WholeEvent};
+use exchange_messages::event::{CancelReason, ContractChanged, RejectReason};
 use exchange_messages::terms::Phase;
-use exchange_messages::{AttachmentKind, InstrumentId, Price, contracts};
+use exchange_messages::{AttachmentKind, ExchangeRules, InstrumentId, Symbol};
+use questions::{Questions, Watch};
 use std::collections::BTreeSet;
 use wire::operators::OperatorAction;
-use wire::{AttachmentBuffer, Nanos, Seq};
+use wire::{AttachmentBuffer, Attachments, Nanos, Seq};
+
+/// Why a list of commands was rejected, and the contract of the first command at fault.
+pub(crate) struct Refusal {
+    pub(crate) reason: RejectReason,
+    symbol: Symbol,
+}
 
 /// The timers of contracts: their expiries, and the timeout of the next slice of a settlement. Snapshots store only
 /// `last_slice`, because the other fields are rebuilt from the contracts.
@@ -32,7 +41,7 @@ pub(crate) struct ContractTimers {
     settling: BTreeSet<InstrumentId>,
     /// The command that produced the last slice of a running settlement, and its timestamp.
     pub(crate) last_slice: (Seq, Nanos),
-    /// The earliest of these timers, so that each command needs only one comparison.
+    /// The earliest of these timers and those of the [`Questions`], so that each command needs only one comparison.
     pub(crate) next: Nanos,
 }
 
@@ -53,7 +62,6 @@ impl ContractTimers {
             ContractState::Settling => _ = self.settling.insert(id),
             _ => {}
         }
-        self.update();
     }
 
     fn remove(&mut self, id: InstrumentId, contract: Contract) {
@@ -65,49 +73,94 @@ impl ContractTimers {
         self.settling.first().map(|_| self.last_slice.1.saturating_add(SLICE_TIMEOUT))
     }
 
-    pub(crate) fn set_last_slice(&mut self, slice: (Seq, Nanos)) {
-        self.last_slice = slice;
-        self.update();
-    }
-
-    fn update(&mut self) {
+    /// Must follow every change of a timer, or of `questions`.
+    pub(crate) fn update(&mut self, questions: &Questions) {
         let expiry = self.expiries.first().map(|(at, _)| *at);
-        self.next = expiry.into_iter().chain(self.slice_due()).min().unwrap_or(Nanos(u64::MAX));
+        self.next = [expiry, self.slice_due(), questions.next_timer()]
+            .into_iter()
+            .flatten()
+            .min()
+            .unwrap_or(Nanos(u64::MAX));
     }
 }
 
 impl Exchange {
-    pub(crate) fn list_contract(
+    fn listed_contract(&self, id: InstrumentId) -> Contract {
+        self.ledger.accounts.contracts().get(id).expect("a contract is removed only after it has settled")
+    }
+
+    fn contract_state(&self, id: InstrumentId) -> ContractState {
+        self.listed_contract(id).state
+    }
+
+    fn is_halted(&self, id: InstrumentId) -> bool {
+        self.instruments.get(id).is_some_and(|found| found.market.phase == Phase::Halted)
+    }
+
+    /// The instruments to which an operator's command applies, and whether they are a [`WholeEvent`].
+    pub(crate) fn named_contracts(
+        &self,
+        id: InstrumentId,
+        attached: Attachments<'_>,
+    ) -> Result<(Vec<InstrumentId>, bool), RejectReason> {
+        match attached.value().filter(|_| self.rules.has_questions()) {
+            None => Ok((vec![id], false)),
+            Some(WholeEvent(event)) if !event.is_empty() && self.questions.terms(id).event == event => {
+                Ok((self.questions.outcomes(event).collect(), true))
+            }
+            Some(_) => Err(RejectReason::UnknownInstrument),
+        }
+    }
+
+    /// The phase into which an operator's halt or resumption takes a contract that does not trade: one that has not
+    /// started, or that waits for its payments. `None` if the command does not apply.
+    pub(crate) fn idle_contract_phase(
+        &self,
+        id: InstrumentId,
+        from: Phase,
+        to: Phase,
+        is_by_name: bool,
+    ) -> Option<Phase> {
+        let is_idle = self.questions.is_pending(id) || self.contract_state(id) == ContractState::Ended;
+        match (from, to) {
+            _ if !is_idle || !self.rules.has_questions() => None,
+            (Phase::Closed, Phase::Halted) if is_by_name => Some(Phase::Halted),
+            (Phase::Halted, Phase::Continuous) => Some(Phase::Closed),
+            _ => None,
+        }
+    }
+
+    fn start_trading(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
+        if !self.is_halted(id) {
+            let is_held = self.general_halt.is_active;
+            let phase = if is_held { Phase::Halted } else { Phase::Continuous };
+            self.announce_phase(id, phase, own_action("start of the contract"), context);
+            self.general_halt.instruments.extend(is_held.then_some(id));
+        }
+    }
+
+    fn set_last_slice(&mut self, slice: (Seq, Nanos)) {
+        self.contract_timers.last_slice = slice;
+        self.contract_timers.update(&self.questions);
+    }
+
+    pub(crate) fn clarify(
         &mut self,
-        command: &ListContract,
+        &Clarify { instrument: id, act }: &Clarify,
+        attached: Attachments<'_>,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
-        let description = contracts::description(context.attachments);
-        command.check(description, context.timestamp).map_err(|_| RejectReason::OutOfRange)?;
-        self.ledger.accounts.currency(command.currency).ok_or(RejectReason::UnknownCurrency)?;
-        if self.instruments.is_symbol_taken(command.symbol, context.timestamp) {
-            return Err(RejectReason::AlreadyDefined);
+        let contract = self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
+        let (_, is_whole) = self.named_contracts(id, attached)?;
+        Text::Clarification.check(Text::Clarification.of(attached)).map_err(|_| RejectReason::OutOfRange)?;
+        if contract.state >= ContractState::Settling {
+            return Err(RejectReason::TooLate);
         }
-        let id = self.instruments.next_contract_id(self.limits.instruments).ok_or(RejectReason::BookFull)?;
-        let terms = command.terms(id);
-        let market =
-            self.changed_terms(&MarketTerms::of(&terms), context).filter(|market| !market.is_delisted);
-        let market = market.ok_or(RejectReason::InstrumentRefused)?;
-        self.add_instrument(&terms).ok_or(RejectReason::InstrumentRefused)?;
-        self.instruments.set_market_terms(id, &market, 0);
-
-        let state = ContractState::Trading;
-        let contract = Contract { cap: command.cap, expiry: command.expiry, final_price: Price(0), state };
-        self.ledger.accounts.list_contract(id, contract, description);
-        if self.rules.reports_name_contracts() {
-            self.sessions.notations.insert(id, (&terms).into());
+        self.change_contract(id, contract, act, context);
+        context.events.change_last(|to| Text::Clarification.copy(attached, to));
+        if is_whole {
+            context.events.add_to_last(&WholeEvent(self.questions.terms(id).event));
         }
-        let mut attached = AttachmentBuffer::default();
-        self.instruments.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
-        self.describe_contract(id, &mut attached);
-        context.events.announce(&InstrumentDefined { terms: self.instruments.existing(id).terms });
-        context.events.attach(attached.get());
-        self.change_contract(id, contract, command.act, context);
         Ok(())
     }
 
@@ -128,6 +181,8 @@ impl Exchange {
         if let Some(listed) = self.ledger.accounts.contracts().listed(id) {
             to.add(&listed.contract);
             to.add_bytes(AttachmentKind::Description, listed.description.as_bytes());
+            self.questions.terms.get(&id).into_iter().for_each(|terms| to.add(terms));
+            self.questions.results.get(&id).into_iter().for_each(|result| to.add(result));
         }
     }
 
@@ -142,7 +197,9 @@ impl Exchange {
         let (former, pool) = self.ledger.accounts.change_contract(id, contract);
         self.contract_timers.remove(id, former);
         self.contract_timers.add(id, contract);
+        self.contract_timers.update(&self.questions);
         context.events.announce(&ContractChanged { instrument: id, contract, pool, act });
+        self.questions.results.get(&id).into_iter().for_each(|result| context.events.add_to_last(result));
     }
 
     pub(crate) fn end_contract(
@@ -150,13 +207,18 @@ impl Exchange {
         &EndContract { instrument: id, at, act }: &EndContract,
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
-        let contract = self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
-        let now = context.timestamp;
-        match (contract.state == ContractState::Trading, at > now) {
-            (true, true) => self.change_contract(id, Contract { expiry: at, ..contract }, act, context),
-            (true, false) => self.stop_trading(id, now, act, context),
-            (false, true) => return Err(RejectReason::TooLate),
-            (false, false) => {}
+        self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
+        let ((mut trading, _), now) = (self.named_contracts(id, context.attachments)?, context.timestamp);
+        trading.retain(|id| self.contract_state(*id) == ContractState::Trading);
+        if trading.is_empty() && at > now {
+            return Err(RejectReason::TooLate);
+        }
+        for id in trading {
+            if at > now {
+                self.change_contract(id, Contract { expiry: at, ..self.listed_contract(id) }, act, context);
+            } else {
+                self.stop_trading(id, now, act, context);
+            }
         }
         Ok(())
     }
@@ -169,32 +231,40 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.announce_phase(id, Phase::Closed, act, context);
-        let contract = self
-            .ledger
-            .accounts
-            .contracts()
-            .get(id)
-            .expect("a contract is removed only after it has settled");
+        self.questions.starts.remove(&(self.questions.terms(id).start, id));
+        let contract = self.listed_contract(id);
         self.change_contract(id, Contract { expiry, state: ContractState::Ended, ..contract }, act, context);
         self.cancel_without_result(OrderScope::Instrument(id), CancelReason::Expired, context, |_| true);
     }
 
-    /// Ends the contracts that have expired, and runs a slice of settlement for which no gateway has asked in time.
+    /// Starts and ends the contracts that are due, runs a slice of settlement for which no gateway has asked in time, and
+    /// begins the payments that are due.
     #[cold]
     pub(crate) fn end_due_contracts(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
+        while let Some(&(start, id)) = self.questions.starts.first().filter(|(at, _)| *at <= now) {
+            self.questions.starts.remove(&(start, id));
+            self.start_trading(id, context);
+        }
         while let Some(&(expiry, id)) = self.contract_timers.expiries.first().filter(|(at, _)| *at <= now) {
             self.stop_trading(id, expiry, own_action("expiry of the contract"), context);
         }
         if self.contract_timers.slice_due().is_some_and(|due| due <= now) {
             self.settle_slice(context);
         }
+        if self.questions.next_watch().is_some_and(|due| due <= now) {
+            self.pay_due_results(context);
+        }
+        self.contract_timers.update(&self.questions);
     }
 
     /// Clamps the times that would lie too far ahead after the log's clock was set back. Contracts keep their expiries.
     pub(crate) fn reset_contract_times(&mut self, now: Nanos) {
         let (seq, at) = self.contract_timers.last_slice;
-        self.contract_timers.set_last_slice((seq, at.min(now)));
+        // The results then start their wait again.
+        self.questions.watch = Watch::default();
+        self.questions.closed_at = self.questions.closed_at.map(|at| at.min(now));
+        self.set_last_slice((seq, at.min(now)));
         self.instruments.contracts.reset_time(now);
     }
 
@@ -209,7 +279,9 @@ impl Exchange {
             self.change_contract(id, removed, own_action("end of the day"), context);
             self.instruments.remove_contract(id, context.timestamp);
             self.sessions.notations.remove(&id);
+            self.questions.remove(id);
         }
+        self.protections.retain(|id| self.instruments.get(id).is_some());
         self.ledger.remove_contracts(&settled.iter().map(|(id, _)| *id).collect::<Vec<_>>());
     }
 }

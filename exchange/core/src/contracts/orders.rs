@@ -12,7 +12,7 @@ use crate::orders::{LadderKind, Order};
 use book::Slot;
 use exchange_messages::contracts::{Contract, MAX_POSITION, PositionShrank, ReduceOnly};
 use exchange_messages::event::RejectReason;
-use exchange_messages::terms::{OrderType, Terms, TimeInForce};
+use exchange_messages::terms::{OrderType, Side, Terms, TimeInForce};
 use exchange_messages::{
     AccountId, AttachmentKind, ClOrdId, ExchangeRules, InstrumentId, Money, OrderId, Price, Qty,
 };
@@ -20,15 +20,17 @@ use ledger::{
     Exposure, FIRST_ACCOUNT, HoldingId, PositionKey, REDUCE_ONLY, RiskRequest, notional_value, signed,
 };
 use std::collections::BTreeMap;
-use wire::{Attachments, SessionId};
+use wire::{Attachments, Rules, SessionId};
 
 /// The reduce-only orders in the books, by position and age. Derived from the orders.
 pub(crate) type ReduceOnlyOrders = BTreeMap<(PositionKey, OrderId), Slot>;
 
 /// Whether an order in this instrument can have these attachments.
-pub(crate) fn supports(instrument: InstrumentId, attachments: Attachments<'_>) -> bool {
+pub(crate) fn supports(instrument: InstrumentId, attachments: Attachments<'_>, rules: Rules) -> bool {
     if instrument.is_contract() {
-        attachments.get(AttachmentKind::Amount).is_none() && StopCondition::of(attachments).is_none()
+        let allows_amount = rules.values_contract_orders_by_cost() && !ReduceOnly::is_in(attachments);
+        (allows_amount || attachments.get(AttachmentKind::Amount).is_none())
+            && StopCondition::of(attachments).is_none()
     } else {
         !ReduceOnly::is_in(attachments)
     }
@@ -95,12 +97,7 @@ impl Exchange {
         self.check_account(market.checks, account.as_ref(), participant)?;
         let account = account.ok_or(RejectReason::UnknownAccount)?;
 
-        let (fees, mut worst) = (self.fees_for(&market, participant), checks::worst_price(instrument, terms));
-        if checks::is_unpriced(terms) && self.rules.bounds_market_orders_in_contracts() {
-            let best = self.best_price(&market, side.opposite());
-            worst =
-                contract.bound_market_order(side, worst, &instrument.terms.bands, instrument.reference, best);
-        }
+        let (fees, worst) = (self.fees_for(&market, participant), self.worst_price_in(instrument, terms));
         let price = if checks::is_unpriced(terms) {
             let taker = Taker { terms, limit: worst, participant, fees, qty };
             Some(self.offered(&taker, None, &market, context).last).filter(|last| *last != Price(0))
@@ -108,7 +105,15 @@ impl Exchange {
             Some(worst)
         };
         let value = price.map_or(0, |price| notional_value(&market, contract.margin(side, price), qty));
-        let request = RiskRequest { side, qty, value, open: qty, before: None };
+        let mut request = RiskRequest { side, qty, value, open: qty, before: None };
+        let least = if price.is_some() { i128::MAX } else { 0 };
+        self.check_cost(
+            &market,
+            (number, found),
+            ReduceOnly::is_in(context.attachments),
+            least,
+            &mut request,
+        )?;
         self.check_permission(&market, number, &account, found, &request)?;
         self.check_risk_limits(&market, number, &account, found, &request)?;
 
@@ -138,6 +143,56 @@ impl Exchange {
             fees,
             money: 0,
         })
+    }
+
+    /// The worst price at which an order may trade, in any instrument.
+    pub(crate) fn worst_price_in(&self, instrument: &Instrument, terms: &Terms) -> Price {
+        let worst = checks::worst_price(instrument, terms);
+        match self.ledger.accounts.contracts().get(terms.instrument) {
+            Some(contract)
+                if checks::is_unpriced(terms) && self.rules.bounds_market_orders_in_contracts() =>
+            {
+                let best = self.best_price(&instrument.market, terms.side.opposite());
+                contract.bound_market_order(
+                    terms.side,
+                    worst,
+                    &instrument.terms.bands,
+                    instrument.reference,
+                    best,
+                )
+            }
+            _ => worst,
+        }
+    }
+
+    /// What one unit of an order costs at this price, in any instrument.
+    pub(crate) fn unit_cost(&self, id: InstrumentId, side: Side, price: Price) -> Price {
+        let contract = id.is_contract().then(|| self.ledger.accounts.contracts().get(id)).flatten();
+        contract.map_or(price, |contract| contract.margin(side, price))
+    }
+
+    /// Checks an order's cost against the minimum value, or against `least` if that is lower. An order that only closes a
+    /// position costs nothing, so it passes, and its value is set to 0 for the risk limits.
+    pub(crate) fn check_cost(
+        &self,
+        market: &MatchingTerms,
+        (account, holding): (AccountId, Option<HoldingId>),
+        is_reduce_only: bool,
+        least: i128,
+        request: &mut RiskRequest,
+    ) -> Result<(), RejectReason> {
+        if !self.rules.values_contract_orders_by_cost() {
+            return Ok(());
+        }
+        let minimum = market.has_further_checks.then(|| self.instruments.markets[&market.id].minimum_value.0);
+        if is_reduce_only
+            || checks::only_closes(&self.ledger.accounts.checked_holding(market, account, holding), request)
+        {
+            request.value = 0;
+        } else if minimum.is_some_and(|minimum| request.value < minimum.min(least)) {
+            return Err(RejectReason::OrderValueLimit);
+        }
+        Ok(())
     }
 
     /// Checks that the position stays in range, and that the account's money covers the order, or its position does if the

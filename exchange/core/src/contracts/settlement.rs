@@ -4,43 +4,13 @@
 
 use crate::auctions::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
-use crate::orders::mass_cancel::OrderScope;
 use exchange_messages::attachment::EndOfSlice;
-use exchange_messages::command::SettleContract;
 use exchange_messages::contracts::{Contract, ContractState};
-use exchange_messages::event::RejectReason;
 use exchange_messages::{AccountId, InstrumentId, Price};
 use ledger::FIRST_ACCOUNT;
 use wire::{AttachmentBuffer, Seq, SessionId};
 
 impl Exchange {
-    pub(crate) fn settle_contract(
-        &mut self,
-        &SettleContract { instrument: id, price, act }: &SettleContract,
-        context: &mut CommandContext<'_>,
-    ) -> Result<(), RejectReason> {
-        let contract = self.ledger.accounts.contracts().get(id).ok_or(RejectReason::UnknownInstrument)?;
-        match contract.state {
-            ContractState::Trading => return Err(RejectReason::MarketNotClosed),
-            _ if !(Price(0)..=contract.cap).contains(&price) => return Err(RejectReason::OutOfRange),
-            ContractState::Ended => {}
-            _ if price == { contract.final_price } => return Ok(()),
-            _ => return Err(RejectReason::AlreadyDefined),
-        }
-        self.report_pending_in(OrderScope::Instrument(id), context);
-        let is_first = self.contract_timers.settling.is_empty();
-        self.change_contract(
-            id,
-            Contract { final_price: price, state: ContractState::Settling, ..contract },
-            act,
-            context,
-        );
-        if is_first {
-            self.settle_slice(context);
-        }
-        Ok(())
-    }
-
     /// Executes a gateway's `NextSlice`.
     pub(crate) fn settle_next_slice(&mut self, after: Seq, context: &mut CommandContext<'_>) {
         if self.contract_timers.last_slice.0 == after {
@@ -51,12 +21,7 @@ impl Exchange {
     pub(super) fn settle_slice(&mut self, context: &mut CommandContext<'_>) {
         let (mut left, act) = (self.slice_len(), own_action("settlement"));
         while let Some(&id) = self.contract_timers.settling.first() {
-            let contract = self
-                .ledger
-                .accounts
-                .contracts()
-                .get(id)
-                .expect("a contract is removed only after it has settled");
+            let contract = self.listed_contract(id);
             match self.ledger.accounts.contracts().first_holder(id) {
                 None => self.change_contract(
                     id,
@@ -65,7 +30,7 @@ impl Exchange {
                     context,
                 ),
                 Some(_) if left == 0 => {
-                    self.contract_timers.set_last_slice((context.seq, context.timestamp));
+                    self.set_last_slice((context.seq, context.timestamp));
                     self.change_contract(id, contract, act, context);
                     return context.events.add_to_last(&EndOfSlice(1));
                 }
@@ -75,7 +40,7 @@ impl Exchange {
                 }
             }
         }
-        self.contract_timers.set_last_slice(Default::default());
+        self.set_last_slice(Default::default());
     }
 
     fn settle_position(

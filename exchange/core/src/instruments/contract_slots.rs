@@ -81,11 +81,12 @@ impl Instruments {
         self.contracts.slot(slot).is_taken || self.slots.get(slot.into()).is_some_and(Option::is_some)
     }
 
-    /// The id for a new contract; `None` if `limit` instruments exist, or no slot is left.
-    pub(crate) fn next_contract_id(&self, limit: u32) -> Option<InstrumentId> {
+    /// The ids for the next contracts, until `limit` instruments would exist or no slot is left.
+    pub(crate) fn free_contract_ids(&self, limit: u32) -> impl Iterator<Item = InstrumentId> {
         let is_free = |slot: &u16| !self.is_slot_taken(*slot) && self.contracts.slot(*slot).count < MOST_USES;
-        let slot = (1..=u16::MAX).rev().find(is_free).filter(|_| self.by_symbol.len() < limit as usize)?;
-        Some(InstrumentId::of_contract(slot, self.contracts.slot(slot).count + 1))
+        let slots =
+            (1..=u16::MAX).rev().filter(is_free).take((limit as usize).saturating_sub(self.by_symbol.len()));
+        slots.map(|slot| InstrumentId::of_contract(slot, self.contracts.slot(slot).count + 1))
     }
 
     /// Evicts a contract that has no orders, and reserves its symbol.

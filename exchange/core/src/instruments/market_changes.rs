@@ -30,6 +30,9 @@ impl Exchange {
             Ok(terms) if terms.is_delisted && id.is_contract() => {
                 return reject_command(CommandKind::SetMarket, RejectReason::UnsupportedOrder, context);
             }
+            Ok(terms) if let Err(reason) = self.check_contract_market(id, &terms) => {
+                return reject_command(CommandKind::SetMarket, reason, context);
+            }
             Ok(terms) => terms,
             Err(reason) => return reject_command(CommandKind::SetMarket, reason, context),
         };
@@ -138,6 +141,14 @@ impl Exchange {
     ) -> Result<(), RejectReason> {
         let table = &self.instruments.markets[&{ terms.instrument }];
         let instrument = self.instruments.get(terms.instrument).expect("it has terms");
-        checks::check_further_terms(instrument, table, terms, before)
+        match checks::check_further_terms(instrument, table, terms, before) {
+            // The minimum is checked later, once the account's position is known.
+            Err(RejectReason::OrderValueLimit)
+                if terms.instrument.is_contract() && self.rules.values_contract_orders_by_cost() =>
+            {
+                Ok(())
+            }
+            checked => checked,
+        }
     }
 }

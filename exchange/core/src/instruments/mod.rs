@@ -349,6 +349,25 @@ impl Instruments {
         accounts: &Accounts,
         ladders: impl FnOnce() -> u32,
     ) -> Option<&Instrument> {
+        let (id, scale) = (terms.instrument, self.scale_of_new(terms, rules, accounts)?);
+        self.by_symbol.insert(terms.symbol, id);
+        let instrument =
+            Instrument::new(terms, scale, self.contracts.free_ladders.pop().unwrap_or_else(ladders), rules);
+        if id.is_contract() {
+            self.contracts.insert(id, instrument);
+        } else {
+            self.slots[id.0 as usize] = Some(instrument);
+            self.slots.mark_used(id.0);
+        }
+        self.get(id)
+    }
+
+    pub(crate) fn can_define(&self, terms: &InstrumentTerms, rules: Rules, accounts: &Accounts) -> bool {
+        self.scale_of_new(terms, rules, accounts).is_some()
+    }
+
+    /// The [`scale`] of a new instrument; `None` if it cannot be defined.
+    fn scale_of_new(&self, terms: &InstrumentTerms, rules: Rules, accounts: &Accounts) -> Option<u64> {
         let (id, symbol) = (terms.instrument, terms.symbol);
         let qty_decimals = if rules.quantities_have_decimals() { terms.quantity_decimals() } else { 0 };
         let scale = scale(terms, qty_decimals, accounts)?;
@@ -366,19 +385,8 @@ impl Instruments {
             && id != InstrumentId::ALL;
         let is_in_range =
             if id.is_contract() { rules.has_contracts() } else { self.slots.get(id.0 as usize).is_some() };
-        if !valid || !is_in_range || self.is_slot_taken(id.slot()) || self.by_symbol.contains_key(&symbol) {
-            return None;
-        }
-        self.by_symbol.insert(symbol, id);
-        let instrument =
-            Instrument::new(terms, scale, self.contracts.free_ladders.pop().unwrap_or_else(ladders), rules);
-        if id.is_contract() {
-            self.contracts.insert(id, instrument);
-        } else {
-            self.slots[id.0 as usize] = Some(instrument);
-            self.slots.mark_used(id.0);
-        }
-        self.get(id)
+        let is_free = !self.is_slot_taken(id.slot()) && !self.by_symbol.contains_key(&symbol);
+        (valid && is_in_range && is_free).then_some(scale)
     }
 }
 

@@ -120,9 +120,14 @@ impl Exchange {
 
     pub(crate) fn set_reference(&mut self, command: &SetReference, context: &mut CommandContext<'_>) {
         let SetReference { instrument, price, act, .. } = *command;
+        let fits_cap = self.bands_fit_cap(
+            instrument,
+            exchange_messages::terms::Bands { reference: price, ..Default::default() },
+        );
         let reason = match self.instruments.get_mut(instrument) {
             _ if !self.rules.busts_restore_prices() => RejectReason::OutOfRange,
             None => RejectReason::UnknownInstrument,
+            Some(_) if !fits_cap => RejectReason::PriceTooLarge,
             Some(found) if (Price(1)..=MAX_PRICE).contains(&price) && found.market.tick.divides(price) => {
                 found.set_reference(price, self.trades.last, self.rules);
                 return found.announce_bands(act, context);

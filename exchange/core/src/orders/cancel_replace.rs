@@ -471,7 +471,7 @@ impl Exchange {
         terms.min_qty = Qty(0);
         let contract = match order.instrument() {
             id if !id.is_contract() => None,
-            id if contracts::orders::supports(id, context.attachments) => {
+            id if contracts::orders::supports(id, context.attachments, self.rules) => {
                 Some(self.check_contract_terms(&terms)?)
             }
             _ => return Err(RejectReason::UnsupportedOrder),
@@ -557,8 +557,12 @@ impl Exchange {
             Valuation { funded_at, value, cost: 0 }
         };
         let funded_at = if keeps_priority && order.is_unpriced() { order.funded_at } else { funded_at };
-        let request = RiskRequest { side, qty, value, open: leaves, before: Some(before) };
+        let mut request = RiskRequest { side, qty, value, open: leaves, before: Some(before) };
         let number = order.view.account;
+        if let Some(contract) = contract {
+            let former = notional_value(market, contract.margin(side, own.price), own.qty);
+            self.check_cost(market, (number, holding), order.is_reduce_only(), former, &mut request)?;
+        }
         let opened = (number >= FIRST_ACCOUNT).then(|| self.ledger.opened_trader(number, market)).flatten();
         if let Some(account) = self.ledger.accounts.account(number).or(opened.as_ref()) {
             self.check_permission(market, number, account, holding, &request)?;

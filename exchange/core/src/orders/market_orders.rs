@@ -90,18 +90,21 @@ impl Exchange {
             }
             let (available, continues) = self.offered_at(level, taker, market);
             let wanted = available.min(taker.qty.0 - found.qty.0);
-            let paid_for = |Money(amount)| {
-                down_to_lot((amount - found.value) / notional_value(market, price, Qty(1)), market)
-            };
+            let unit = notional_value(market, self.unit_cost(market.id, side, price), Qty(1));
+            let paid_for = |Money(amount)| down_to_lot((amount - found.value) / unit, market);
             let qty = amount.map_or(wanted, |amount| wanted.min(paid_for(amount)));
             found.qty.0 += qty;
-            found.value += notional_value(market, price, Qty(qty));
+            found.value += unit * i128::from(qty);
             found.last = price;
             if !continues || qty < wanted {
                 break;
             }
         }
         found
+    }
+
+    pub(crate) fn has_tradable_order(&self, market: &MatchingTerms, side: Side) -> bool {
+        self.orders.levels(market.book(side)).any(|level| self.tradable(level).next().is_some())
     }
 
     /// The orders of a level, without those that a mass cancel has marked.
@@ -177,6 +180,9 @@ impl Exchange {
         let terms = &order.terms;
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
         let market = &instrument.market;
+        if terms.instrument.is_contract() {
+            self.check_contract_terms(&checks::normalize(terms))?;
+        }
         let limit = terms.price;
         match terms.order_type {
             _ if { terms.qty } != Qty(0) => Err(RejectReason::UnsupportedOrder),
@@ -184,14 +190,17 @@ impl Exchange {
             OrderType::Limit | OrderType::StopLimit => match limit {
                 Price(..=0) => Err(RejectReason::PriceNotPositive),
                 price if price > MAX_PRICE => Err(RejectReason::PriceTooLarge),
-                price => Ok(Qty(down_to_lot(amount.0 / notional_value(market, price, Qty(1)), market))),
+                price => {
+                    let unit = notional_value(market, self.unit_cost(market.id, terms.side, price), Qty(1));
+                    Ok(Qty(down_to_lot(amount.0 / unit, market)))
+                }
             },
             OrderType::Market if terms.time_in_force != TimeInForce::AtTheClose => {
                 if market.phase != Phase::Continuous {
                     return Err(RejectReason::NotInThisPhase);
                 }
                 let (limit, participant) =
-                    (checks::worst_price(instrument, terms), self.sessions.participant(order.session));
+                    (self.worst_price_in(instrument, terms), self.sessions.participant(order.session));
                 let qty = Qty(down_to_lot(MAX_QTY.0.into(), market));
                 let taker =
                     Taker { terms, limit, participant, fees: self.fees_for(market, participant), qty };

@@ -204,7 +204,7 @@ impl Exchange {
             return Err(reason.map_or(RejectReason::UnsupportedOrder, |(reason, _)| reason));
         }
         if self.rules.has_contracts()
-            && !contracts::orders::supports(order.terms.instrument, context.attachments)
+            && !contracts::orders::supports(order.terms.instrument, context.attachments, self.rules)
         {
             return Err(RejectReason::UnsupportedOrder);
         }

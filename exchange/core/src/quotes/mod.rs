@@ -206,7 +206,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
-        if entry.name.instrument.is_contract() {
+        if entry.name.instrument.is_contract() && !self.rules.quotes_contracts() {
             return Err(RejectReason::UnsupportedOrder);
         }
         // Each quote consumes a ClOrdID slot, so run eviction per quote and not only per command.

@@ -143,6 +143,14 @@ impl Protections {
         }
     }
 
+    /// Forgets the instruments for which `exists` does not hold, and the groups that are left empty.
+    pub(crate) fn retain(&mut self, exists: impl Fn(InstrumentId) -> bool) {
+        self.members.retain(|(_, id), _| exists(*id));
+        let used: BTreeSet<_> =
+            self.members.iter().map(|(&(maker, id), group)| group_key(maker, *group, id)).collect();
+        self.groups.retain(|key, _| used.contains(key));
+    }
+
     fn reset_group(&mut self, key: GroupKey) {
         if let Some(state) = self.groups.get_mut(&key) {
             *state = GroupState { limit: state.limit, ..GroupState::default() };
@@ -192,7 +200,9 @@ impl Exchange {
         }
         let named = entries.iter().map(|entry| entry.name.instrument);
         if let Some(limit) = attached.value() {
-            let known = named.clone().filter(|id| !id.is_contract() && instruments.get(*id).is_some());
+            let known = named.clone().filter(|id| {
+                (!id.is_contract() || rules.quotes_contracts()) && instruments.get(*id).is_some()
+            });
             known.for_each(|id| protections.set_limits(maker, id, limit));
         }
         if command.resets_protection {

@@ -44,7 +44,8 @@ impl Exchange {
             self.instruments.contracts.reserved.insert(symbol, until).is_none().then_some(())
         })?;
         let SliceRecord { seq, at } = read_record(from, "slice of a settlement")?;
-        self.contract_timers.set_last_slice((seq, at));
+        self.contract_timers.last_slice = (seq, at);
+        self.contract_timers.update(&self.questions);
         for (slot, order) in self.orders.slots().filter(|(_, order)| order.is_reduce_only()) {
             self.reduce_only.insert((order.position_key(), order.id()), slot);
             self.ledger.accounts.restore_reduce_only(order.position_key(), order.side(), order.leaves());

@@ -18,6 +18,31 @@ const UPGRADE_AT: usize = 300;
 /// The whole state is compared after this many commands, and the engine continues from its snapshot.
 const RESTORED_EVERY: usize = 97;
 
+/// Runs from this seed on have events, results that wait, and drafts.
+const WITH_QUESTIONS: u64 = 1 << 40;
+
+/// What such runs must show. The short run needs only the first few.
+const COVERED_WITH_QUESTIONS: [&str; 18] = [
+    "contract result announced by warden",
+    "contract result announced by exchange",
+    "contract result held",
+    "contract settling by exchange",
+    "contract void and settled",
+    "command 0x7d: Unbalanced",
+    "command 0x6d: UnknownOrder",
+    "command 0x6d: OutOfRange",
+    "command 0x6c: UnknownOrder",
+    "command 0x6e: TooLate",
+    "command 0x6f: OutOfRange",
+    "command 0x6f: TooLate",
+    "command 0x7b: DuplicateClOrdId",
+    "command 0x7b: UnknownInstrument",
+    "command 0x7b: TooLate",
+    "command 0x7b: OrderMismatch",
+    "command 0x7d: DuplicateClOrdId",
+    "command 0x7d: UnknownInstrument",
+];
+
 /// What a million commands must show. The short run needs only the first few.
 const COVERED: [&str; 40] = [
     "contract ended by warden",
@@ -68,6 +93,7 @@ fn run(limits: Limits, fault: Option<Fault>, seed: u64, commands: usize) -> Resu
     // Customers make the tables large, and so snapshots slow.
     let has_customers = seed % 10 == 5;
     let generator = Generator::under(Rules(9)).with_contracts();
+    let generator = if seed >= WITH_QUESTIONS { generator.with_questions() } else { generator };
     let mut generator = if has_customers { generator.with_customers() } else { generator };
     let mut scripted = generator.prologue();
     for at in 0..commands {
@@ -124,6 +150,23 @@ fn a_million_commands_with_contracts_give_the_models_events_and_positions() {
         coverage.merge(&agreed(100 + run as u64 + crate::model::other_seed(), PER_RUN));
     }
     assert_covered(&coverage, &COVERED);
+}
+
+#[test]
+fn events_and_announced_results_agree_with_the_model_across_snapshots() {
+    let mut coverage = agreed(WITH_QUESTIONS, 20_000);
+    coverage.merge(&agreed(WITH_QUESTIONS + 3, 10_000));
+    assert_covered(&coverage, &COVERED_WITH_QUESTIONS[..7]);
+}
+
+#[test]
+fn a_million_commands_with_events_give_the_models_events_and_positions() {
+    const PER_RUN: usize = 25_000;
+    let mut coverage = Coverage::default();
+    for run in 0..crate::model::commands().div_ceil(PER_RUN) {
+        coverage.merge(&agreed(WITH_QUESTIONS + 100 + run as u64 + crate::model::other_seed(), PER_RUN));
+    }
+    assert_covered(&coverage, &COVERED_WITH_QUESTIONS);
 }
 
 #[test]

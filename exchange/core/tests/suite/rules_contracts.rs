@@ -1,5 +1,6 @@
 //! Bounded contracts: `docs/internals/matching.md`, section 17. The tests follow what has gone wrong at other venues.
 
+mod questions;
 mod scale;
 
 use exchange::{EventSink, Exchange, Limits, Replica};

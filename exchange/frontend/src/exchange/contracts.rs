@@ -21,7 +21,10 @@ pub(crate) struct ListedContract {
 impl ListedContract {
     /// Reads the attachments of an `InstrumentDefined`. Returns `None` if the instrument is not a contract.
     pub(super) fn attached(attached: Attachments<'_>) -> Option<Self> {
-        Some(Self { contract: attached.value()?, description: contracts::description(attached).into() })
+        Some(Self {
+            contract: attached.value()?,
+            description: contracts::Text::Description.of(attached).into(),
+        })
     }
 }
 

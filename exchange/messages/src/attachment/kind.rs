@@ -201,7 +201,7 @@ pub enum AttachmentKind {
     MovedStops = 0xCA,
     /// [`Contract`](crate::contracts::Contract).
     Contract = 0xCB,
-    /// A contract's [description](crate::contracts::description).
+    /// [`Text::Description`](crate::contracts::Text::Description).
     Description = 0xCC,
     /// [`PositionChange`](crate::contracts::PositionChange).
     PositionChange = 0xCD,
@@ -223,6 +223,34 @@ pub enum AttachmentKind {
     NamedCurrency = 0xD5,
     /// [`ContractNotation`](crate::contracts::ContractNotation).
     ContractNotation = 0xD6,
+    /// [`QuestionTerms`](crate::contracts::QuestionTerms).
+    QuestionTerms = 0xD7,
+    /// [`Announcement`](crate::contracts::Announcement).
+    Announcement = 0xD8,
+    /// [`WholeEvent`](crate::contracts::WholeEvent).
+    WholeEvent = 0xD9,
+    /// The [`FinalPrice`](crate::contracts::FinalPrice)s of an event's further outcomes.
+    FinalPrices = 0xDA,
+    /// [`NoneOfThese`](crate::contracts::NoneOfThese).
+    NoneOfThese = 0xDB,
+    /// [`Void`](crate::contracts::Void).
+    Void = 0xDC,
+    /// [`ResultStopped`](crate::contracts::ResultStopped).
+    ResultStopped = 0xDD,
+    /// [`Text::EventTitle`](crate::contracts::Text::EventTitle).
+    EventTitle = 0xDE,
+    /// [`Text::Rules`](crate::contracts::Text::Rules).
+    QuestionRules = 0xDF,
+    /// [`Text::Source`](crate::contracts::Text::Source).
+    Source = 0xE0,
+    /// [`Text::Category`](crate::contracts::Text::Category).
+    Category = 0xE1,
+    /// [`Text::Clarification`](crate::contracts::Text::Clarification).
+    Clarification = 0xE2,
+    /// The bytes that an `AddToDraft` adds.
+    DraftPart = 0xE3,
+    /// [`RefusedSymbol`](crate::drafts::RefusedSymbol).
+    RefusedSymbol = 0xE4,
 }
 
 impl From<AttachmentKind> for u8 {

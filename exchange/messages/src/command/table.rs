@@ -3,6 +3,7 @@
 use super::{LogoutReason, ResetSeqNums, SequenceNumberRequest};
 use crate::batch::LedgerRights;
 use crate::customers::{CustomerTerms, SessionLogin};
+use crate::drafts::DraftId;
 use crate::keys::{Scopes, TokenHash};
 use crate::quotes::{Protection, QuoteAction};
 use crate::terms::{
@@ -788,13 +789,50 @@ bodies! {
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Names the final price of a contract that has ended, and begins to pay its positions. A repetition with the same
-    /// price succeeds and changes nothing.
+    /// Announces the final price of a contract that has ended. Its positions are paid after its
+    /// [waiting time](crate::contracts::QuestionTerms::wait). A repetition with the same price succeeds and changes nothing.
     0x7D SettleContract since 10 {
         /// The contract.
         instrument: InstrumentId,
         /// The final price, from 0 to the cap. It need not be a multiple of the tick.
         price: Price,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Uploads a part of a [draft](crate::drafts), which is attached.
+    0x6C AddToDraft since 11 {
+        /// The draft.
+        draft: DraftId,
+        /// The place of the part in it.
+        offset: u32,
+        /// The kind of the draft's commands, which decides who may upload it.
+        purpose: u8,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Executes all commands of a [draft](crate::drafts), or none. They list contracts, settle them, or clarify one.
+    0x6D ExecuteDraft since 11 {
+        /// The draft.
+        draft: DraftId,
+        /// The kind of its commands.
+        purpose: u8,
+        /// 1 if they may set fees, which needs the permission for money.
+        has_fees: u8,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Withdraws an announced result before it pays, with those of the other outcomes of its event.
+    0x6E StopResult since 11 {
+        /// The contract.
+        instrument: InstrumentId,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Adds a [clarification](crate::contracts::Text::Clarification), which is attached, to the rules of a contract that
+    /// has not been paid. Produces a `ContractChanged` with that text.
+    0x6F Clarify since 11 {
+        /// The contract.
+        instrument: InstrumentId,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }

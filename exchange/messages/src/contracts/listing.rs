@@ -1,23 +1,15 @@
 //! Validates the listing of a contract, so that the engine and the operators' tools reject the same input.
 
+use super::{QuestionTerms, Text};
 use crate::command::ListContract;
 use crate::terms::{Checks, InstrumentTerms, MAX_PRICE, MAX_QTY};
-use crate::{AttachmentKind, InstrumentId, Price, Qty, Symbol};
+use crate::{InstrumentId, Price, Qty, Symbol};
 use wire::{Attachments, Nanos};
 
 /// The maximum length of a contract's description, in bytes. A listing must fit into a signed instruction.
 pub const MAX_DESCRIPTION_LEN: usize = 500;
 /// For this long after a contract was removed, no instrument can take its symbol.
 pub const SYMBOL_RESERVED_FOR: Nanos = Nanos::from_millis(30 * 24 * 60 * 60 * 1_000);
-
-/// The description among the attachments of a `ListContract` or an `InstrumentDefined`; empty if there is none.
-#[must_use]
-pub fn description(attachments: Attachments<'_>) -> &str {
-    attachments
-        .get(AttachmentKind::Description)
-        .and_then(|bytes| str::from_utf8(bytes).ok())
-        .unwrap_or_default()
-}
 
 /// Why a contract cannot be listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,13 +40,32 @@ impl ListContract {
             ("lot", "must be above 0, and no larger than the largest order")
         } else if expiry <= now {
             ("expiry", "must be in the future")
-        } else if description.trim().is_empty() || description.len() > MAX_DESCRIPTION_LEN {
-            ("description", "must have 1 to 500 bytes of UTF-8")
-        } else if description.contains(char::is_control) {
-            ("description", "must be one line without control characters")
         } else {
-            return Ok(());
+            return Text::Description.check(description);
         };
+        Err(ListingError { field, problem })
+    }
+
+    /// Checks the attachments that rules version 11 has added.
+    ///
+    /// # Errors
+    /// The first invalid field.
+    pub fn check_question(&self, attached: Attachments<'_>) -> Result<(), ListingError> {
+        for text in [Text::EventTitle, Text::Rules, Text::Source, Text::Category] {
+            text.check_attached(attached)?;
+        }
+        let QuestionTerms { event, start, wait, .. } = attached.value().unwrap_or_default();
+        let has_title = !Text::EventTitle.of(attached).is_empty();
+        let (field, problem) =
+            if (has_title || event != Symbol::default()) && Symbol::new(event.as_bytes()) != Ok(event) {
+                ("event", "must consist of printable ASCII characters")
+            } else if start >= { self.expiry } {
+                ("start", "must be before the expiry")
+            } else if wait > QuestionTerms::MAX_WAIT {
+                ("wait", "must be at most 30 days")
+            } else {
+                return Ok(());
+            };
         Err(ListingError { field, problem })
     }
 

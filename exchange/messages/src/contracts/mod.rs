@@ -2,12 +2,16 @@
 //! version 10; see `docs/internals/matching.md`, section 17.
 //!
 //! A contract is announced as an instrument with [risk checks](crate::terms::Checks::Risk), a [`Contract`] and a
-//! [description]. Its orders have the usual events. Every amount that moves is in the events: a fill has a
+//! [description](Text::Description). Its orders have the usual events. Every amount that moves is in the events: a fill has a
 //! [`PositionChange`], and the end of a contract has [events of its own](crate::event::PositionSettled).
 
 mod listing;
+mod questions;
 
-pub use listing::{ListingError, MAX_DESCRIPTION_LEN, SYMBOL_RESERVED_FOR, description};
+pub use listing::{ListingError, MAX_DESCRIPTION_LEN, SYMBOL_RESERVED_FOR};
+pub use questions::{
+    Announcement, FinalPrice, NoneOfThese, QuestionTerms, ResultStopped, Text, Void, WholeEvent,
+};
 
 use crate::attachment::{AttachmentKind, attachments};
 use crate::event::{EventData, RejectReason};
@@ -113,7 +117,7 @@ impl EventData<'_> {
 pub enum ContractState {
     /// Orders are accepted, unless the instrument is halted.
     Trading = 1,
-    /// Trading has stopped for good, and the contract waits for its final price.
+    /// Trading has stopped for good, and the contract waits for its final price, or for the time of its [`Announcement`].
     Ended = 2,
     /// The final price is known, and positions are being paid.
     Settling = 3,
@@ -310,14 +314,17 @@ pub fn rejection_text(
         }
         _ if !instrument.is_contract() => return None,
         RejectReason::UnsupportedOrder => {
-            "a contract supports limit and market orders by quantity, but no stops, quotes, auctions, fill-or-kill, \
-             displayed or minimum quantities"
+            "a contract supports limit and market orders, but no stops, auctions, fill-or-kill, displayed or minimum \
+             quantities, and no reduce-only order by amount"
         }
         RejectReason::PriceTooLarge => "the price must be below the contract's cap",
         RejectReason::InsufficientShares => {
             "reduce-only: with the account's other reduce-only orders, the quantity exceeds the position"
         }
-        RejectReason::NotInThisPhase => "the contract is halted or has ended",
+        RejectReason::InsufficientFunds => {
+            "not enough money: an order reserves its whole cost. To close a position without money, set reduceOnly"
+        }
+        RejectReason::NotInThisPhase => "the contract is halted, has not started or has ended",
         _ => return None,
     })
 }

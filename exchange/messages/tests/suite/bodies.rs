@@ -119,6 +119,9 @@ fn command_layout(kind: CommandKind) -> (usize, Vec<Choice>) {
         K::SetCustomerTerms => (73, vec![(24, SELF_TRADE)]),
         K::SetCustomerLimits | K::ListContract => (100, vec![]),
         K::EndContract | K::SettleContract => (60, vec![]),
+        K::AddToDraft => (85, vec![]),
+        K::ExecuteDraft => (82, vec![]),
+        K::StopResult | K::Clarify => (52, vec![]),
         K::AuditNote => (89, vec![(0, &[1, 2, 3, 4, 5, 6, 7, 8])]),
     }
 }
@@ -217,6 +220,7 @@ fn rewrite_command(command: Command<'_>) -> Vec<u8> {
         LedgerBatch MassQuote RecallIds NextSlice ResetTime SetReference SetLedgerRights CreateKey RevokeKey TrustSession
         CreateCustomer OpenAccountFor SetSession SetMarket SetFeeTier Propose WithdrawProposal SetCustomerTerms
         SetCustomerLimits VoidHold SetMaxOrderAge ListContract EndContract SettleContract AuditNote
+        AddToDraft ExecuteDraft StopResult Clarify
     );
     to[..length].to_vec()
 }

@@ -379,6 +379,22 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         Command::ListContract(body) => super::contracts::list(f, body),
         Command::EndContract(body) => super::contracts::end(f, body),
         Command::SettleContract(body) => super::contracts::settle(f, body),
+        Command::StopResult(body) => {
+            write!(f, "stop result: instrument {}{}", { body.instrument }, shared::operator(body.act))
+        }
+        Command::Clarify(body) => {
+            write!(f, "clarify: instrument {}{}", { body.instrument }, shared::operator(body.act))
+        }
+        Command::AddToDraft(body) => write!(
+            f,
+            "add to draft: {} at byte {}{}",
+            body.draft,
+            { body.offset },
+            shared::operator(body.act)
+        ),
+        Command::ExecuteDraft(body) => {
+            write!(f, "execute draft: {}{}", body.draft, shared::operator(body.act))
+        }
     }
 }
 

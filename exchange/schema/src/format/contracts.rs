@@ -1,12 +1,13 @@
 //! Formats the commands, events and attachments of contracts.
 
 use super::{Utc, shared};
+use exchange_messages::AttachmentKind;
 use exchange_messages::command::{EndContract, ListContract, SettleContract};
 use exchange_messages::contracts::{
-    Contract, ContractHolding, ContractPosition, ContractState, PositionChange, PositionShrank,
+    Announcement, Contract, ContractHolding, ContractPosition, ContractState, FinalPrice, PositionChange,
+    PositionShrank, QuestionTerms, Text, WholeEvent,
 };
 use exchange_messages::event::{ContractChanged, PositionSettled};
-use exchange_messages::{AttachmentKind, contracts};
 use std::fmt;
 use wire::{Attachments, Nanos};
 
@@ -57,8 +58,43 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         f.write_str("; contract ")?;
         state(f, contract)?;
     }
-    if attached.get(AttachmentKind::Description).is_some() {
-        write!(f, "; description {:?}", contracts::description(attached))?;
+    for (label, kind) in [
+        ("description", Text::Description),
+        ("title", Text::EventTitle),
+        ("rules", Text::Rules),
+        ("source", Text::Source),
+        ("category", Text::Category),
+        ("clarification", Text::Clarification),
+    ] {
+        if !kind.of(attached).is_empty() {
+            write!(f, "; {label} {:?}", kind.of(attached))?;
+        }
+    }
+    if let Some(QuestionTerms { event, start, wait, position_limit }) = attached.value() {
+        write!(
+            f,
+            "; event {event:?}, start {}, wait {} ns, position limit {position_limit}",
+            Utc(start),
+            wait.0
+        )?;
+    }
+    if let Some(result @ Announcement { price, .. }) = attached.value() {
+        let when =
+            result.payment_time().map_or_else(|| "after the halt".to_owned(), |at| Utc(at).to_string());
+        write!(f, "; announced price {price}, paid {when}")?;
+    }
+    if let Some(WholeEvent(event)) = attached.value() {
+        write!(f, "; all outcomes of {event:?}")?;
+    }
+    for &FinalPrice { symbol, price } in attached.list(AttachmentKind::FinalPrices) {
+        write!(f, "; {symbol:?} at {price}")?;
+    }
+    for (kind, words) in [
+        (AttachmentKind::Void, "void"),
+        (AttachmentKind::NoneOfThese, "none of these"),
+        (AttachmentKind::ResultStopped, "result stopped"),
+    ] {
+        attached.get(kind).map_or(Ok(()), |_| write!(f, "; {words}"))?;
     }
     if let Some(PositionChange { paid, realized, position: after, pool }) = attached.value() {
         write!(f, "; paid {paid}, result {realized}, pool {pool}, ")?;

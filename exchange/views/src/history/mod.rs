@@ -95,6 +95,8 @@ pub enum LogKey {
     OrderIds,
     /// Every change of a participant's positions in contracts.
     Positions(ParticipantId),
+    /// What a participant's trades and settlements have closed of its positions.
+    ClosedPositions(ParticipantId),
     /// Every change of a balance that counts at its log time; see `crate::journal`.
     Journal,
     /// Every change of a balance that counts at a value date.
@@ -118,6 +120,7 @@ impl LogKey {
             Self::AccountMetadata(participant) => format!("metadata-{participant}"),
             Self::ShortPostings(participant) => format!("postings-{participant}"),
             Self::Positions(participant) => format!("positions-{participant}"),
+            Self::ClosedPositions(participant) => format!("closed-{participant}"),
             Self::Journal => "journal".to_owned(),
             Self::DatedJournal => "journal-dated".to_owned(),
             Self::Details => "details".to_owned(),

@@ -1,7 +1,7 @@
 //! The record types of the history logs. They may be the only copy of old events, so their layout must not change.
 
 use super::LogKey;
-use crate::contracts::PositionRecord;
+use crate::contracts::{ClosedPosition, PositionRecord};
 use crate::journal::{DatedJournalEntry, JournalEntry};
 use crate::order_ids::EnteredId;
 use crate::wallet::{FurtherEntry, Posting, ShortPosting};
@@ -123,6 +123,7 @@ impl LogKey {
             "ids" if owner == "orders" => offset_of!(EnteredId, at),
             "movements" => offset_of!(AccountMovement, at),
             "positions" => offset_of!(PositionRecord, at),
+            "closed" => offset_of!(ClosedPosition, at),
             "entries" => offset_of!(FurtherEntry, movement.at),
             "ledger" => offset_of!(Posting, at),
             "journal" if owner == "dated" => offset_of!(DatedJournalEntry, entry.at),
@@ -144,6 +145,7 @@ impl LogKey {
             Self::OrderUpdates(_) => size_of::<OrderUpdate>(),
             Self::Movements(_) => size_of::<AccountMovement>(),
             Self::Positions(_) => size_of::<PositionRecord>(),
+            Self::ClosedPositions(_) => size_of::<ClosedPosition>(),
             Self::Postings(_) => size_of::<Posting>(),
             Self::FurtherEntries(_) => size_of::<FurtherEntry>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),

@@ -22,6 +22,9 @@ pub(super) trait ExchangeClient {
     /// The cluster's active rules version, or `None` until the hot engine has reported it.
     fn active_rules(&self) -> Option<Rules>;
 
+    /// Waits for [`Self::active_rules`].
+    fn wait_for_rules(&mut self) -> anyhow::Result<Rules>;
+
     /// Sends a command, and shows its result.
     fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()>;
 }
@@ -33,6 +36,15 @@ impl ExchangeClient for InstructionClient {
 
     fn active_rules(&self) -> Option<Rules> {
         super::limits::hot_engine(&self.monitor.board, self.configuration())?.active_rules
+    }
+
+    fn wait_for_rules(&mut self) -> anyhow::Result<Rules> {
+        loop {
+            match self.active_rules() {
+                Some(rules) => return Ok(rules),
+                None => self.receive("the hot engine to say which rules are active", &mut |_| {})?,
+            }
+        }
     }
 
     fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()> {
@@ -133,8 +145,11 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
 }
 
 fn is_about_contract(kind: u8) -> bool {
-    use CommandKind::{EndContract, ListContract, SettleContract};
-    [ListContract as u8, EndContract as u8, SettleContract as u8].contains(&kind)
+    use CommandKind::{Clarify, EndContract, ExecuteDraft, ListContract, SettleContract};
+    matches!(
+        CommandKind::of(kind),
+        Some(ListContract | EndContract | SettleContract | Clarify | ExecuteDraft)
+    )
 }
 
 /// Describes a command to the operator who is to approve it. Symbols and a contract's question come from the log, so that
@@ -144,9 +159,16 @@ fn describe_proposal(order: &AdminCommand, configuration: &Configuration) -> any
         return describe::command(order, configuration);
     }
     let mut configuration = configuration.clone();
-    let explanation = Listed::add_to(&mut configuration)?.explain(&order.command()?);
-    if let Some(change) = describe::misnamed(order, &configuration) {
-        anyhow::bail!("{change}, so this cannot be approved: ask for the command again");
-    }
-    Ok(explanation.replace('\n', "\n  ") + &describe::command(order, &configuration)?)
+    let listed = Listed::add_to(&mut configuration)?;
+    let orders = match order.command()? {
+        Command::ExecuteDraft(body) => lockstep::at::draft_at_loggers(&configuration.path, body.draft)?,
+        _ => vec![order.clone()],
+    };
+    let describe = |order: &AdminCommand| {
+        if let Some(change) = describe::misnamed(order, &configuration) {
+            anyhow::bail!("{change}, so this cannot be approved: ask for the command again");
+        }
+        Ok(listed.explain(order)?.replace('\n', "\n  ") + &describe::command(order, &configuration)?)
+    };
+    Ok(orders.iter().map(describe).collect::<anyhow::Result<Vec<_>>>()?.join("\n  "))
 }

@@ -16,6 +16,7 @@ use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
 use exchange_config::{DropCopyEntry, ExchangeConfiguration as _, FoundingCommand, PriceProtection};
 use exchange_control::commands;
+use exchange_control::contracts::{self, Package};
 use exchange_messages::auction::PriceControls;
 use exchange_messages::command::{CancelFor, EndDay, ResetSession, SetBands, SetDropCopy, SetLead};
 use exchange_messages::terms::{
@@ -213,6 +214,38 @@ impl<T: clap::Args> WithIdentity<T> {
             requests.push(OperatorRequest::Command(super::client::with_operator(order, identity)?));
         }
         let signed = identity.sign_parts(&mut client.monitor, requests)?;
+        send_parts(&mut client, &signed, |client, signed| client.send_command(signed, &mut out))
+    }
+
+    /// Like [`Self::submit`], for commands about contracts that must all execute or none, and that may be long.
+    pub(super) fn submit_as_one(
+        &self,
+        commands: impl Fn(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
+    ) -> anyhow::Result<()> {
+        let Self { what, identity, target } = self;
+        let (mut client, mut out) =
+            (InstructionClient::open(exchange_config::DIALECT, target)?, launcher::stdout());
+        let mut commands = commands(what, &mut client, identity)?;
+        for order in &mut commands {
+            writeln!(out, "{}", describe::command(order, client.configuration())?)?;
+            *order = describe::with_names(order.clone(), client.configuration());
+        }
+        let Package { parts, last } = Package::of("file", &commands, contracts::ROOM, identity.act())
+            .map_err(super::contract::of_option)?;
+        checks::check(std::slice::from_ref(&last), &mut client, &mut out)?;
+        identity.confirm("Send this?")?;
+        // The parts have no effect, so they need no second operator. Their results show in that of the last command.
+        let alone = identity.without_hand_over();
+        progress::show("uploading", "parts", &mut std::io::sink(), |_| {
+            parts.into_iter().try_for_each(|part| {
+                client.restart_timers();
+                let signed = alone.sign(&mut client.monitor, OperatorRequest::Command(part))?;
+                progress::advance(1);
+                signed.map_or(Ok(()), |signed| client.send(&signed).map(drop))
+            })
+        })?;
+        let request = OperatorRequest::Command(super::client::with_operator(last, identity)?);
+        let signed = identity.sign_parts(&mut client.monitor, vec![request])?;
         send_parts(&mut client, &signed, |client, signed| client.send_command(signed, &mut out))
     }
 }

@@ -1,37 +1,42 @@
-//! `lockstep contract`: lists, ends and settles contracts.
+//! `lockstep contract`: the life of a contract or an event after its listing.
 
 use super::commands::WithIdentity;
+use super::contract_listing::{EventArgs, ListArgs};
 use super::listed::Listed;
 use super::{Identity, InstructionClient};
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use cluster::AdminCommand;
 use cluster_console::Time;
-use exchange_config::ExchangeConfiguration as _;
-use exchange_control::commands;
-use exchange_messages::command::{EndContract, ListContract, SettleContract};
-use exchange_messages::event::RejectReason;
-use exchange_messages::market::{Fees, WHOLE_VALUE};
-use exchange_messages::{AttachmentKind, Command, Price, Qty, Symbol};
-use exchange_schema::ExchangeAdminCommand;
-use fix::amount::format as decimal;
+use exchange_control::contracts::{Invalid, Subject, Verdict};
+use exchange_messages::command::{Clarify, EndContract, SetPhase, StopResult};
+use exchange_messages::contracts::Text;
+use exchange_messages::terms::Phase;
 use launcher::stdout;
+use serde::de::DeserializeOwned;
 use std::io::Write;
+use std::path::{Path, PathBuf};
 use wire::{AttachmentBuffer, Nanos};
-use zerocopy::IntoBytes as _;
-
-/// The engine allows an instrument's prices this many decimals, and its quantities as many.
-const MAX_DECIMALS: u8 = 12;
 
 /// The subcommands of `lockstep contract`.
 #[derive(clap::Subcommand)]
 pub(crate) enum ContractCommand {
-    /// Lists a new contract, which trades at once. Its currency, cap and description can never change.
-    List(WithIdentity<ListArgs>),
-    /// Stops trading in a contract for good and cancels its orders, or changes its expiry.
+    /// Lists a new contract, or all of a file with one approval. Its currency, cap, texts and waiting time can never change.
+    List(Box<WithIdentity<ListArgs>>),
+    /// Lists an event: contracts of which at most one wins.
+    ListEvent(Box<WithIdentity<EventArgs>>),
+    /// Adds a dated clarification to the rules. It cannot be changed.
+    Clarify(WithIdentity<ClarifyArgs>),
+    /// Halts trading, and holds the payment of an announced result.
+    Halt(WithIdentity<SubjectArgs>),
+    /// Ends a halt. An announced result starts its wait again.
+    Resume(WithIdentity<SubjectArgs>),
+    /// Stops trading for good and cancels the orders, or changes the expiry.
     End(WithIdentity<EndArgs>),
-    /// Names the final price of a contract that has ended, and pays its positions. This cannot be undone, and is safe to
-    /// repeat.
-    Settle(WithIdentity<SettleArgs>),
+    /// Announces the result after trading has ended. The positions are paid once the waiting time has passed, which cannot
+    /// be undone. Until then, another result replaces this one. It is safe to repeat.
+    Settle(Box<WithIdentity<SettleArgs>>),
+    /// Withdraws an announced result before it pays, with those of the other outcomes of its event. One operator is enough.
+    Stop(WithIdentity<SubjectArgs>),
     /// Shows all contracts, or one contract with its positions. Each run loads the exchange's whole state from the
     /// loggers, so use the HTTP API for frequent queries.
     Show(lockstep::at::contracts::ShowArgs),
@@ -40,113 +45,119 @@ pub(crate) enum ContractCommand {
 impl ContractCommand {
     pub(super) fn run(&self) -> anyhow::Result<()> {
         match self {
-            Self::List(args) => args.submit(ListArgs::commands),
+            Self::List(args) => args.submit_as_one(ListArgs::commands),
+            Self::ListEvent(args) => args.submit_as_one(EventArgs::commands),
+            Self::Clarify(args) => args.submit_as_one(ClarifyArgs::commands),
+            Self::Halt(args) => {
+                args.submit(|what, client, identity| what.set_phase(Phase::Halted, client, identity))
+            }
+            Self::Resume(args) => {
+                args.submit(|what, client, identity| what.set_phase(Phase::Continuous, client, identity))
+            }
             Self::End(args) => args.submit(EndArgs::commands),
-            Self::Settle(args) => args.submit(SettleArgs::commands),
+            Self::Settle(args) => args.submit_as_one(SettleArgs::commands),
+            Self::Stop(args) => args.submit(|what, client, identity| {
+                let body = |instrument| StopResult { instrument, act: identity.act() };
+                Ok(vec![what.find(client)?.1.command(body, AttachmentBuffer::default())])
+            }),
             Self::Show(args) => args.run(&mut stdout()),
         }
     }
 }
 
-/// The arguments of `lockstep contract list`.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ListArgs {
-    /// The symbol. That of an earlier contract is free 30 days after the day on which it was settled.
-    #[arg(value_parser = symbol)]
-    symbol: Symbol,
-    /// The question, and what decides it: one line of at most 500 bytes.
-    #[arg(long, value_name = "TEXT")]
-    description: String,
-    /// The currency in which it is paid, such as USD.
-    #[arg(long, value_name = "CODE")]
-    currency: String,
-    /// When trading stops: a time with its offset, as in 2027-06-30T12:00:00Z, or a duration from now, as in 30d.
-    #[arg(long, value_name = "TIME", value_parser = time_or_duration)]
-    expiry: Nanos,
-    /// The highest final price. With 1, the contract is a question whose answer Yes pays 1.
-    #[arg(long, value_name = "PRICE", default_value = "1", allow_negative_numbers = true)]
-    cap: String,
-    /// The smallest price step. Prices, including the final one, have as many decimals as this or the cap is written with.
-    #[arg(long, value_name = "PRICE", default_value = "0.01", allow_negative_numbers = true)]
-    tick: String,
-    /// Quantities are multiples of this, and have as many decimals as it is written with.
-    #[arg(long, value_name = "QUANTITY", default_value = "1", allow_negative_numbers = true)]
-    lot: String,
-    /// The resting order's fee, in millionths of the lesser of the price and the cap less the price. Negative for a rebate.
-    #[arg(long, value_name = "PPM", default_value_t = 0, allow_negative_numbers = true)]
-    #[arg(value_parser = clap::value_parser!(i32).range(-i64::from(WHOLE_VALUE)..=i64::from(WHOLE_VALUE)))]
-    maker_fee_ppm: i32,
-    /// The incoming order's fee, in the same unit.
-    #[arg(long, value_name = "PPM", default_value_t = 0, allow_negative_numbers = true)]
-    #[arg(value_parser = clap::value_parser!(i32).range(0..=i64::from(WHOLE_VALUE)))]
-    taker_fee_ppm: i32,
+/// Words invalid input with the name of its option.
+pub(super) fn of_option(Invalid { field, problem }: Invalid) -> anyhow::Error {
+    match field {
+        "symbol" => anyhow::anyhow!("SYMBOL {problem}"),
+        "noneOfThese" => anyhow::anyhow!("--none-of-these {problem}"),
+        _ => anyhow::anyhow!("--{field} {problem}"),
+    }
 }
 
-impl ListArgs {
+/// Reads a CSV file with a header, and passes each row to `command`. An error names its line.
+pub(super) fn commands_of_file<R: DeserializeOwned>(
+    path: &Path,
+    mut command: impl FnMut(R) -> anyhow::Result<AdminCommand>,
+) -> anyhow::Result<Vec<AdminCommand>> {
+    let shown = path.display();
+    let mut reader = csv::ReaderBuilder::new()
+        .trim(csv::Trim::All)
+        .from_path(path)
+        .with_context(|| format!("cannot read {shown}"))?;
+    let remedy = || format!("{shown} must be CSV in UTF-8, with commas and the columns that --help names");
+    let header = reader.headers().with_context(remedy)?.iter().map(str::to_lowercase).collect();
+    let mut commands = Vec::new();
+    for record in reader.records() {
+        let record = record.with_context(remedy)?;
+        if record.iter().any(|cell| !cell.is_empty()) {
+            let line = record.position().map_or(0, csv::Position::line);
+            let row = record.deserialize(Some(&header)).with_context(remedy)?;
+            commands.push(command(row).with_context(|| format!("{shown}, line {line}"))?);
+        }
+    }
+    Ok(commands)
+}
+
+/// A contract, or a whole event.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct SubjectArgs {
+    /// The contract's symbol, unless `--event` is given.
+    symbol: Option<String>,
+    /// All outcomes of this event.
+    #[arg(long, value_name = "SYMBOL", conflicts_with = "symbol")]
+    event: Option<String>,
+}
+
+impl SubjectArgs {
+    fn find(&self, client: &mut InstructionClient) -> anyhow::Result<(Listed, Subject)> {
+        let listed = Listed::add_to(&mut client.monitor.configuration)?;
+        let subject = listed.subject(self.symbol.as_deref(), self.event.as_deref())?;
+        Ok((listed, subject))
+    }
+
+    fn set_phase(
+        &self,
+        phase: Phase,
+        client: &mut InstructionClient,
+        identity: &Identity,
+    ) -> anyhow::Result<Vec<AdminCommand>> {
+        let body = |instrument| SetPhase { instrument, phase, reserved: [0; 3], act: identity.act() };
+        Ok(vec![self.find(client)?.1.command(body, AttachmentBuffer::default())])
+    }
+}
+
+/// The arguments of `lockstep contract clarify`.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct ClarifyArgs {
+    #[command(flatten)]
+    subject: SubjectArgs,
+    /// The clarification, in up to 2,000 bytes.
+    #[arg(long)]
+    text: String,
+}
+
+impl ClarifyArgs {
     fn commands(
         &self,
         client: &mut InstructionClient,
         identity: &Identity,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        // Reading the log is slow, and the engine itself rejects a symbol that is in use.
-        let currencies = &client.configuration().venue().currencies;
-        if currencies.iter().all(|entry| entry.code.to_string() != self.currency) {
-            Listed::add_to(&mut client.monitor.configuration)?;
-        }
-        let (configuration, symbol) = (client.configuration(), self.symbol);
-        ensure!(
-            !configuration
-                .venue()
-                .instruments
-                .iter()
-                .any(|terms| { terms.symbol } == symbol && !{ terms.instrument }.is_contract()),
-            "SYMBOL: the instrument {symbol} has it: choose another"
-        );
-        let currency =
-            configuration.venue().currencies.iter().find(|entry| entry.code.to_string() == self.currency);
-        let currency = currency
-            .with_context(|| format!("--currency: the exchange has no currency {:?}", self.currency))?;
-        let price_decimals = decimals_of("--tick", &self.tick)?.max(decimals_of("--cap", &self.cap)?);
-        let quantity_decimals = decimals_of("--lot", &self.lot)?;
-        ensure!(
-            price_decimals + quantity_decimals <= currency.decimals,
-            "--tick or --cap has {price_decimals} decimals and --lot {quantity_decimals}, but {} has only {} for both: use fewer",
-            currency.code,
-            currency.decimals
-        );
-        let listing = ListContract {
-            symbol,
-            currency: currency.id,
-            price_decimals,
-            quantity_decimals,
-            tick: Price(commands::units("--tick", &self.tick, price_decimals)?),
-            lot: Qty(commands::units("--lot", &self.lot, quantity_decimals)?),
-            cap: Price(commands::units("--cap", &self.cap, price_decimals)?),
-            expiry: self.expiry,
-            act: identity.act(),
-        };
-        if let Err(error) = listing.check(&self.description, client.monitor.now()) {
-            bail!("--{error}");
-        }
-        let terms = listing.terms(exchange_messages::InstrumentId(0));
-        exchange_config::check_listing(configuration, &terms, ("--cap", listing.cap))
-            .map_err(anyhow::Error::msg)?;
         let mut attached = AttachmentBuffer::default();
-        attached.add_bytes(AttachmentKind::Description, self.description.as_bytes());
-        let fees = Fees { maker: self.maker_fee_ppm, taker: self.taker_fee_ppm };
-        if fees != Fees::default() {
-            attached.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
-        }
-        Ok(vec![AdminCommand::of(&listing).with(attached.get())])
+        Text::Clarification.attach(&self.text, &mut attached).map_err(|error| of_option(error.into()))?;
+        Ok(vec![
+            self.subject
+                .find(client)?
+                .1
+                .command(|instrument| Clarify { instrument, act: identity.act() }, attached),
+        ])
     }
 }
 
 /// The arguments of `lockstep contract end`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct EndArgs {
-    /// The contract's symbol.
-    #[arg(value_parser = symbol)]
-    symbol: Symbol,
+    #[command(flatten)]
+    subject: SubjectArgs,
     /// Stop at this later time instead of now: a time with its offset, or a duration from now. It may be after the present expiry.
     #[arg(long, value_name = "TIME", value_parser = time_or_duration)]
     at: Option<Nanos>,
@@ -163,11 +174,11 @@ impl EndArgs {
             self.at.is_none_or(|at| at > client.monitor.now()),
             "--at must be in the future: leave it out to stop trading now"
         );
-        let listed = Listed::add_to(&mut client.monitor.configuration)?;
-        let instrument = listed.contract(self.symbol)?.terms.instrument;
-        let command = EndContract { instrument, at: self.at.unwrap_or(Nanos(0)), act: identity.act() };
-        let command = AdminCommand::of(&command);
-        write!(stdout(), "{}", listed.explain(&command.command()?))?;
+        let (listed, subject) = self.subject.find(client)?;
+        let body =
+            |instrument| EndContract { instrument, at: self.at.unwrap_or(Nanos(0)), act: identity.act() };
+        let command = subject.command(body, AttachmentBuffer::default());
+        write!(stdout(), "{}", listed.explain(&command)?)?;
         Ok(vec![command])
     }
 }
@@ -175,11 +186,33 @@ impl EndArgs {
 /// The arguments of `lockstep contract settle`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct SettleArgs {
-    /// The contract's symbol.
-    #[arg(value_parser = symbol)]
-    symbol: Symbol,
-    /// The final price: the cap for Yes, 0 for No, or any price between them.
+    #[command(flatten)]
+    subject: SubjectArgs,
+    /// The final price of a contract: the cap for Yes, 0 for No, or any price between them. One outcome of an event can settle
+    /// alone only at 0.
     #[arg(long, allow_negative_numbers = true)]
+    price: Option<String>,
+    /// The outcome of the event that gets the cap. All others get 0.
+    #[arg(long, value_name = "SYMBOL")]
+    winner: Option<String>,
+    /// In place of `--winner`: final prices that sum to the cap, as in A=0.50,B=0.50. Other outcomes get 0.
+    #[arg(long, value_name = "SYMBOL=PRICE", value_delimiter = ',', value_parser = pair)]
+    prices: Vec<(String, String)>,
+    /// Let the final prices of the event sum to less than the cap, as when no outcome has won.
+    #[arg(long)]
+    none_of_these: bool,
+    /// Show the result as void. It is paid at the stated prices all the same.
+    #[arg(long)]
+    void: bool,
+    /// Settle the contracts in this CSV file, all or none. Its columns are `symbol` and `price`.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["symbol", "event", "price", "winner", "prices", "none_of_these"])]
+    file: Option<PathBuf>,
+}
+
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ResultRow {
+    symbol: String,
     price: String,
 }
 
@@ -190,59 +223,36 @@ impl SettleArgs {
         identity: &Identity,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let listed = Listed::add_to(&mut client.monitor.configuration)?;
-        let contract = listed.contract(self.symbol)?;
-        let (instrument, decimals) = (contract.terms.instrument, contract.terms.price_decimals);
-        let price = Price(commands::units("--price", &self.price, decimals)?);
-        ensure!(
-            (Price(0)..=contract.cap).contains(&price),
-            "--price must be from 0 to the cap, {}",
-            decimal(contract.cap.0, decimals)
-        );
-        let command = AdminCommand::of(&SettleContract { instrument, price, act: identity.act() });
-        write!(stdout(), "{}", listed.explain(&command.command()?))?;
-        Ok(vec![command])
+        let verdict = Verdict {
+            price: self.price.as_deref(),
+            winner: self.winner.as_deref(),
+            prices: self.prices.iter().map(|(symbol, price)| (&symbol[..], &price[..])).collect(),
+            none_of_these: self.none_of_these,
+            is_void: self.void,
+        };
+        let commands = if let Some(file) = &self.file {
+            commands_of_file(file, |ResultRow { symbol, price }| {
+                let verdict = Verdict { price: Some(&price), ..verdict.clone() };
+                Ok(listed.subject(Some(&symbol), None)?.settlement(&verdict, identity.act())?)
+            })?
+        } else {
+            let subject = listed.subject(self.subject.symbol.as_deref(), self.subject.event.as_deref())?;
+            vec![subject.settlement(&verdict, identity.act()).map_err(of_option)?]
+        };
+        for command in &commands {
+            write!(stdout(), "{}", listed.explain(command)?)?;
+        }
+        Ok(commands)
     }
 }
 
-/// Explains why the engine has rejected a command about a contract, if the reason has a narrower meaning for it.
-pub(super) fn rejection(command: &Command<'_>, reason: RejectReason) -> Option<&'static str> {
-    use Command::{EndContract as End, ListContract as List, SettleContract as Settle};
-    // No other instrument gives an operator this reason.
-    if reason == RejectReason::UnsupportedOrder {
-        return Some(
-            "a contract has no corridors, shares, busts or corrections, and is ended instead of delisted",
-        );
-    }
-    Some(match (command, reason) {
-        (List(_), RejectReason::AlreadyDefined) => {
-            "SYMBOL is in use, or a contract had it within the last 30 days: choose another"
-        }
-        (List(_), RejectReason::OutOfRange) => "--expiry has passed",
-        (List(_), RejectReason::BookFull) => {
-            "there is no capacity for another instrument: see `lockstep limits`. Settled contracts free theirs when the day ends"
-        }
-        (End(_) | Settle(_), RejectReason::UnknownInstrument) => {
-            "the contract was settled on an earlier day, or lost with a history that was given up"
-        }
-        (End(_), RejectReason::TooLate) => "the contract has ended, and cannot trade again",
-        (Settle(_), RejectReason::MarketNotClosed) => {
-            "the contract still trades: wait for its expiry, or run `lockstep contract end` first"
-        }
-        (Settle(_), RejectReason::AlreadyDefined) => {
-            "the contract has another final price: see `lockstep contract show`"
-        }
-        _ => return None,
-    })
+/// Parses `SYMBOL=VALUE`.
+pub(super) fn pair(text: &str) -> Result<(String, String), &'static str> {
+    let (symbol, value) = text.split_once('=').ok_or("write the symbol, then =, then its value")?;
+    Ok((symbol.trim().to_owned(), value.trim().to_owned()))
 }
 
-fn symbol(text: &str) -> Result<Symbol, String> {
-    if text.is_empty() {
-        return Err("it must not be empty".to_owned());
-    }
-    Symbol::new(text.as_bytes()).map_err(|error| error.to_string())
-}
-
-fn time_or_duration(text: &str) -> Result<Nanos, String> {
+pub(super) fn time_or_duration(text: &str) -> Result<Nanos, String> {
     match (node::quantity::parse_duration(text), text.parse()) {
         (Ok(duration), _) => {
             // Customers read the expiry, so round it to a whole second.
@@ -256,10 +266,4 @@ fn time_or_duration(text: &str) -> Result<Nanos, String> {
                 .to_owned())
         }
     }
-}
-
-/// The number of decimals that a number is written with.
-fn decimals_of(flag: &str, number: &str) -> anyhow::Result<u8> {
-    let decimals = Some(fix::decimal::decimals_of(number)).filter(|decimals| *decimals <= MAX_DECIMALS);
-    decimals.with_context(|| format!("{flag} must have at most {MAX_DECIMALS} decimals"))
 }

@@ -54,6 +54,10 @@ impl Names for Configured<'_> {
     fn traded_instrument(&self, _: TradeId) -> Option<InstrumentId> {
         None
     }
+
+    fn draft(&self, _: exchange_messages::drafts::DraftId) -> Option<&[u8]> {
+        None
+    }
 }
 
 /// Attaches the names under which `configuration` has the command's instrument and currency.
@@ -182,8 +186,14 @@ pub(super) fn result(
                 )
             }
             (Ok(EventData::AdministrationRefused(body)), _) => {
-                let reason = super::contract::rejection(&sent.command()?, body.reason)
-                    .unwrap_or(exchange_schema::format_rejection(body.reason));
+                let reason = match (actions::explain_contract_refusal(body, event.attachments()), body.reason) {
+                    (Some((_, text)), _) => text,
+                    // No other instrument gives an operator this reason.
+                    (None, RejectReason::UnsupportedOrder) => {
+                        "a contract has no corridors, shares, busts or corrections, and is ended instead of delisted".to_owned()
+                    }
+                    (None, reason) => exchange_schema::format_rejection(reason).to_owned(),
+                };
                 bail!("the exchange rejects it: {reason}; nothing was changed")
             }
             (Ok(EventData::KeyChanged(body, key)), _) => {

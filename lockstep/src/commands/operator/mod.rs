@@ -24,6 +24,7 @@ mod checks;
 mod client;
 mod commands;
 mod contract;
+mod contract_listing;
 mod deposit;
 mod describe;
 mod limits;

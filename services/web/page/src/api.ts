@@ -10,7 +10,7 @@ export { OutcomeUnknown, Rejected, Unavailable };
 
 export type Side = 'buy' | 'sell';
 
-export type ContractState = 'trading' | 'ended' | 'settling' | 'settled' | 'removed';
+export type ContractState = 'trading' | 'ended' | 'announced' | 'settling' | 'settled' | 'removed';
 
 export interface Contract {
   description: string;
@@ -18,6 +18,9 @@ export interface Contract {
   expiryTime: number;
   state: ContractState;
   finalPrice: string | null;
+  waitSeconds: number;
+  eventTitle?: string;
+  result?: { price: string; void: boolean; paymentTime: number | null };
   pool: string;
 }
 

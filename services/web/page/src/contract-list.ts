@@ -2,13 +2,13 @@
 
 import { errorText, type ContractState, type Instrument } from './api';
 import { listInstruments } from './catalog';
-import { finalText, STATE_NAMES, stateBadge } from './contracts';
+import { finalText, fullQuestion, STATE_NAMES, stateBadge } from './contracts';
 import { make } from './dom';
 import { dateTime, price } from './format';
 import { button, note, panel, table } from './parts';
 
 const PAGE_SIZE = 25;
-const STATES: ContractState[] = ['trading', 'ended', 'settled', 'removed'];
+const STATES: ContractState[] = ['trading', 'ended', 'announced', 'settled', 'removed'];
 
 export class ContractList {
   private readonly filter = { search: '', state: 'trading' };
@@ -58,6 +58,6 @@ export class ContractList {
     if (!contract) return [];
     const link = make('a', { href: '#market' }, symbol);
     link.onclick = () => this.show(instrument);
-    return [link, contract.description, stateBadge(contract.state), dateTime(contract.expiryTime), lastPrice ? price(lastPrice, instrument) : '–', finalText(instrument) ?? '–'];
+    return [link, fullQuestion(contract), stateBadge(contract.state), dateTime(contract.expiryTime), lastPrice ? price(lastPrice, instrument) : '–', finalText(instrument) ?? '–'];
   }
 }

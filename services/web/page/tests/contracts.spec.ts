@@ -23,7 +23,7 @@ test('a question is listed, traded from two accounts, closed with the button, se
   const [operator, no] = [await context.newPage(), await context.newPage()];
   await signIn(operator, admin, exchange.keys[0]);
   await go(operator, 'Contracts');
-  await instruct(operator, 'List a contract', { symbol: 'RAIN', description: QUESTION, expiryTime: EXPIRY, makerFee: '0', takerFee: '1' });
+  await instruct(operator, 'List a contract', { symbol: 'RAIN', description: QUESTION, expiryTime: EXPIRY, waitSeconds: '0', makerFee: '0', takerFee: '1' });
   await expect(row(operator, 'Contracts', 'RAIN')).toContainText(QUESTION);
 
   await no.bringToFront();

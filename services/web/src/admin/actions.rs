@@ -10,8 +10,11 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use cluster::AdminCommand;
+use exchange_control::actions::with_names;
 use exchange_control::commands::InvalidField;
 pub(super) use exchange_control::commands::{price, quantity, units};
+use exchange_control::contracts;
+use exchange_messages::ExchangeRules;
 use exchange_messages::keys::TokenHash;
 use exchange_messages::terms::InstrumentTerms;
 use exchange_messages::{AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId};
@@ -35,6 +38,8 @@ pub(super) struct Context<'a> {
     pub(super) state: &'a ExchangeState,
     pub(super) attribution: OperatorAction,
     secret: Option<String>,
+    /// The parts of the draft that the command executes, if it does.
+    parts: Vec<AdminCommand>,
 }
 
 pub(super) async fn perform<A: Action>(
@@ -45,13 +50,22 @@ pub(super) async fn perform<A: Action>(
     let mut fields = Fields::of_body(&body)?;
     let why = text("reason", &Fields::required("reason", fields.text("reason")?)?, ReasonText::new)?;
     let (action, attribution) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
-    let (command, secret) = {
+    let (command, secret, parts) = {
         let state = admin.app.state();
-        let mut context = Context { admin: &admin, state: &state, attribution, secret: None };
-        (action.command(&mut context)?, context.secret)
+        let mut context =
+            Context { admin: &admin, state: &state, attribution, secret: None, parts: Vec::new() };
+        (action.command(&mut context)?, context.secret, context.parts)
     };
+    let mut unsigned_parts = Vec::new();
+    if !parts.is_empty() {
+        // An operator who may not execute the draft learns that before its parts use up her share.
+        operator.suffices_for(&admin, &cluster::OperatorRequest::Command(command.clone()))?;
+    }
+    for part in parts {
+        unsigned_parts.extend(admin.execute(&operator, part, attribution).await?.unsigned);
+    }
     let mut outcome = admin.execute(&operator, command, attribution).await?;
-    outcome.secret = secret;
+    (outcome.secret, outcome.unsigned_parts) = (secret, unsigned_parts);
     Ok(respond(&outcome))
 }
 
@@ -80,6 +94,28 @@ impl From<InvalidField> for Problem {
 }
 
 impl Context<'_> {
+    /// Returns the one command that executes all of these. `field` is blamed if they are too many.
+    pub(super) fn package(
+        &mut self,
+        field: &'static str,
+        commands: Vec<AdminCommand>,
+    ) -> Result<AdminCommand, Problem> {
+        let room = match self.state.rules.has_questions() {
+            // Earlier rules have no drafts, so the supervisors decide whether a single command fits.
+            false => usize::MAX,
+            true if self.admin.operators.current().two.is_empty() => contracts::ROOM,
+            true => contracts::ROOM_IN_PROPOSAL,
+        };
+        let is_single = matches!(&commands[..], [single] if single.body.len() <= room);
+        let named = commands
+            .into_iter()
+            .map(|command| if is_single { command } else { with_names(command, self.state) });
+        let contracts::Package { parts, last } =
+            contracts::Package::of(field, &named.collect::<Vec<_>>(), room, self.attribution)?;
+        self.parts = parts;
+        Ok(last)
+    }
+
     /// Generates a token and returns its hash. The token itself appears only in the response.
     pub(super) fn new_secret(&mut self) -> TokenHash {
         TokenHash::of_token(self.secret.insert(crate::api::keys::new_token()).as_bytes())

@@ -186,8 +186,11 @@ pub(super) async fn discard(
     {
         let why = ReasonText::new(b"discarded").expect("it is short");
         let attribution = OperatorAction { by: operator.name, why };
-        let withdrawal =
-            AdminCommand::of(&WithdrawProposal { id: *id, proposed: command.kind, act: attribution });
+        let withdrawal = AdminCommand::of(&WithdrawProposal {
+            id: *id,
+            proposed: cluster::schema::Schema::proposed_kind(&exchange_schema::ExchangeSchema, command),
+            act: attribution,
+        });
         let outcome = admin.execute(&operator, withdrawal, attribution).await?;
         if outcome.status != Stage::Done {
             return Ok(respond(&outcome));

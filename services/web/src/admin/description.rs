@@ -34,15 +34,7 @@ const AUDIT_FILTERS: [(&str, &str); 6] = [
     BEFORE,
 ];
 
-const INSTRUMENT_FILTERS: [(&str, &str); 7] = [
-    ("symbol", "only the newest instrument with this symbol"),
-    ("includeDelisted", "`false` leaves out delisted instruments"),
-    ("kind", "`spot` or `contract`"),
-    ("state", "only contracts in this state. Those that are `removed` are otherwise left out"),
-    ("search", "a part of the symbol or of a contract's description"),
-    LIMIT,
-    ("after", "the previous page's `next` cursor"),
-];
+const AFTER: (&str, &str) = ("after", "the previous page's `next` cursor");
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
     const APPROVAL: &str = "/admin/v1/approvals/{id}";
@@ -59,6 +51,16 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         &[],
     );
     forward.operation["requestBody"] = body(&reference::<approvals::Signed>(&mut forward.schemas));
+    let mut instruments = endpoint::<reads::Instruments>(
+        AnyOperator,
+        "get",
+        "/admin/v1/instruments",
+        get(reads::instruments),
+        "listInstruments",
+        &[],
+    );
+    instruments.operation["parameters"] =
+        json!(<crate::api::instrument_list::InstrumentQuery as utoipa::IntoParams>::into_params(|| None));
     vec![
         endpoint::<operator::SignIn>(Public, "get", super::SIGN_IN, get(operator::sign_in), "signIn", &[]),
         endpoint::<reads::Overview>(
@@ -96,10 +98,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
                     "groups",
                     "prefixes of account names, separated by commas, that each make a group. Other accounts are grouped by their names up to the first colon",
                 ),
-                (
-                    "startTime",
-                    "the start of a period, inclusive. Any time or `seq` makes the node read the whole log",
-                ),
+                ("startTime", "the start of a period, inclusive"),
                 ("endTime", "the end of the period, exclusive"),
                 ("at", "in place of `endTime`: the end of this millisecond"),
                 (
@@ -110,14 +109,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
                 ("format", "`json`, which is the default, or `csv`"),
             ],
         ),
-        endpoint::<reads::Instruments>(
-            AnyOperator,
-            "get",
-            "/admin/v1/instruments",
-            get(reads::instruments),
-            "listInstruments",
-            &INSTRUMENT_FILTERS,
-        ),
+        instruments,
         endpoint::<reads::Participants>(
             Staff,
             "get",
@@ -210,8 +202,28 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         action::<market::SetPriceBands>(Staff),
         action::<market::SetReferencePrice>(Staff),
         action::<contracts::ListContract>(Staff),
-        action::<contracts::EndContract>(Staff),
-        action::<contracts::SettleContract>(Staff),
+        action::<contracts::ListContracts>(Staff),
+        action::<contracts::ListEvent>(Staff),
+        action::<super::contract_results::HaltContract>(Staff),
+        action::<super::contract_results::ResumeContract>(Staff),
+        action::<super::contract_results::ClarifyContract>(Staff),
+        action::<super::contract_results::EndContract>(Staff),
+        action::<super::contract_results::SettleContract>(Staff),
+        action::<super::contract_results::SettleContracts>(Staff),
+        action::<super::contract_results::StopResult>(Staff),
+        endpoint::<crate::api::positions::ContractPositions>(
+            Staff,
+            "get",
+            super::positions::PATH,
+            get(super::positions::list),
+            "listPositions",
+            &[
+                ("symbol", "only those in this contract"),
+                ("participant", "only those of this participant, by its number"),
+                LIMIT,
+                AFTER,
+            ],
+        ),
         action::<market::Bust>(Staff),
         action::<market::Correct>(Staff),
         action::<market::CancelOrders>(Staff),

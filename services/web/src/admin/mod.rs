@@ -19,6 +19,7 @@ mod access;
 mod actions;
 mod approvals;
 mod audit;
+mod contract_results;
 mod contracts;
 mod control;
 mod customer_terms;
@@ -30,6 +31,7 @@ mod holds;
 mod market;
 mod money;
 mod operator;
+mod positions;
 mod reads;
 mod recent;
 mod rejections;
@@ -118,7 +120,7 @@ pub(crate) fn router(
         .fallback(|| async {
             Problem::not_found(Code::NotFound, "no such endpoint; see /admin/v1/openapi.json")
         })
-        .layer(from_fn_with_state(Arc::clone(app), bodies::read))
+        .layer(axum::middleware::from_fn(bodies::read_of_operator))
         .layer(from_fn_with_state(admin, pass)))
 }
 

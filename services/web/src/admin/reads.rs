@@ -300,8 +300,8 @@ pub(super) async fn instruments(
     State(admin): State<Arc<Admin>>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let (page, next) = InstrumentQuery::of_lenient(query.as_deref())?.page(&admin.app.state())?;
-    Ok(json(&Instruments { instruments: admin.app.show(&page, Listing::of), next }))
+    let (instruments, next) = InstrumentQuery::of_lenient(query.as_deref())?.listings(&admin.app)?;
+    Ok(json(&Instruments { instruments, next }))
 }
 
 pub(super) async fn assets(

@@ -2,8 +2,10 @@
 
 use crate::api::{Code, Problem};
 use axum::http::StatusCode;
+use exchange_control::actions::explain_contract_refusal;
 use exchange_messages::CommandKind;
-use exchange_messages::event::RejectReason;
+use exchange_messages::event::{AdministrationRefused, RejectReason};
+use wire::Attachments;
 
 /// Explains to an operator what the engine's reject reason means for a command of this kind. Returns `None`
 /// if there is no prepared text for the reason.
@@ -66,15 +68,17 @@ fn explain_rejection(kind: u8, reason: RejectReason) -> Option<&'static str> {
 
 /// The error response for a rejected command. `debts` describes the negative balances that a bust or
 /// correction would have left, and is empty for other rejections.
-pub(super) fn rejected(kind: u8, reason: RejectReason, debts: &str) -> Problem {
+pub(super) fn rejected(refused: &AdministrationRefused, attached: Attachments<'_>, debts: &str) -> Problem {
+    let AdministrationRefused { kind, reason, .. } = *refused;
     if !debts.is_empty() {
         let detail =
             format!("after it, {debts}; nothing was changed. Allow the debt if it must be done anyway");
         return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail).of("allowDebt");
     }
-    let (field, text) = super::contracts::explain_rejection(kind, reason).unzip();
-    let text =
-        text.or_else(|| explain_rejection(kind, reason)).map_or_else(|| format!("{reason:?}"), str::to_owned);
+    let (field, text) = explain_contract_refusal(refused, attached).unzip();
+    let text = text
+        .or_else(|| explain_rejection(kind, reason).map(str::to_owned))
+        .unwrap_or_else(|| format!("{reason:?}"));
     let status = if reason == RejectReason::AlreadyDefined {
         StatusCode::CONFLICT
     } else {

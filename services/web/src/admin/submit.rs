@@ -79,7 +79,11 @@ pub(super) struct Outcome {
     approval: Option<String>,
     /// The data to sign, if the operator signed in without sending the private key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    unsigned: Option<Unsigned>,
+    pub(super) unsigned: Option<Unsigned>,
+    /// The parts of a long instruction. Sign and send them in this order, before `unsigned`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(super) unsigned_parts: Vec<Unsigned>,
 }
 
 /// An instruction that still needs the calling operator's signature.
@@ -93,8 +97,8 @@ pub(super) struct Unsigned {
     operator: String,
 }
 
-/// Why the engine rejected a command, and a description of any negative balances that it would have left.
-type Rejection = (RejectReason, String);
+/// Why the engine rejected a command, and the error for its operator.
+type Rejection = (RejectReason, Problem);
 
 /// The results of operators' recent commands. An admin request waits here for its result, and a retry of the
 /// request finds the same result.
@@ -111,7 +115,10 @@ impl Results {
         let marked = events.iter().rfind(|event| event.attachments().value::<Receipt>().is_some())?;
         let attached = marked.attachments();
         if let Ok(EventData::AdministrationRefused(body)) = marked.data() {
-            return self.0.insert(attached, Err((body.reason, describe_debts(attached, state))));
+            return self.0.insert(
+                attached,
+                Err((body.reason, rejected(body, attached, &describe_debts(attached, state)))),
+            );
         }
         let summary =
             summarize(events.iter().filter_map(|event| describe_event(event, state)).map(|(text, _)| text));
@@ -304,11 +311,12 @@ impl Admin {
                 Err((RejectReason::DuplicateClOrdId, _)) if attached.value::<MovementId>().is_some() => {
                     Ok(Some(self.outcome(Stage::Repeated, instruction)))
                 }
-                Err((reason, debts)) => {
-                    let problem = rejected(command.map_or(0, |command| command.kind), reason, &debts)
-                        .with_reason(reason);
-                    Err(super::holds::name_blocking_holds(problem, reason, command, &self.app.state()))
-                }
+                Err((reason, problem)) => Err(super::holds::name_blocking_holds(
+                    problem.with_reason(reason),
+                    reason,
+                    command,
+                    &self.app.state(),
+                )),
                 Ok(outcome) => Ok(Some(outcome)),
             }
         };

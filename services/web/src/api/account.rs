@@ -215,7 +215,8 @@ pub(crate) fn movements_of(
     owner: ParticipantId,
     query: Option<&str>,
 ) -> Result<Response, Problem> {
-    const COLUMNS: [&str; 8] = ["id", "time", "account", "type", "asset", "amount", "balance", "tradeId"];
+    const COLUMNS: [&str; 9] =
+        ["id", "time", "account", "type", "asset", "amount", "balance", "tradeId", "symbol"];
     const TYPES: [(&str, MovementKind); 7] = [
         ("deposit", MovementKind::Deposit),
         ("withdrawal", MovementKind::Withdrawal),

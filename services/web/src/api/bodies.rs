@@ -30,16 +30,30 @@ const MIN_COMPRESSED_LEN: u64 = 1_400;
 
 /// Reads the whole body before the request is handled.
 pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    // Batch endpoints accept larger bodies, but only from authenticated clients, so that anonymous ones
+    // cannot make the node buffer that much.
+    let is_bulk = [wallet::bulk::PATH, wallet::links::STEPS_PATH].contains(&request.uri().path());
+    let has_key = |token| super::Trader::authenticate(&app, token).is_ok();
+    let limit = if is_bulk && guard::token(request.headers()).is_some_and(has_key) {
+        MAX_BULK_LEN
+    } else {
+        MAX_BODY_LEN
+    };
+    read_up_to(limit, is_bulk, request, next).await
+}
+
+/// The same for the administration API, whose listener is private. Lists of contracts with their rules are long.
+pub(crate) async fn read_of_operator(request: Request, next: Next) -> Response {
+    let is_list =
+        request.uri().path().starts_with("/admin/v1/contracts") && guard::token(request.headers()).is_some();
+    read_up_to(if is_list { 2 * MAX_BULK_LEN } else { MAX_BODY_LEN }, false, request, next).await
+}
+
+async fn read_up_to(limit: usize, is_bulk: bool, request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
     if body.is_end_stream() {
         return next.run(Request::from_parts(parts, body)).await;
     }
-    // Batch endpoints accept larger bodies, but only from authenticated clients, so that anonymous ones
-    // cannot make the node buffer that much.
-    let has_key =
-        || guard::token(&parts.headers).is_some_and(|token| super::Trader::authenticate(&app, token).is_ok());
-    let is_bulk = [wallet::bulk::PATH, wallet::links::STEPS_PATH].contains(&parts.uri.path());
-    let limit = if is_bulk && has_key() { MAX_BULK_LEN } else { MAX_BODY_LEN };
     let problem = match timeout(BODY_TIMEOUT, to_bytes(body, limit)).await {
         Ok(Ok(bytes)) => return next.run(Request::from_parts(parts, Body::from(bytes))).await,
         Ok(Err(_)) if is_bulk && limit < MAX_BULK_LEN => {

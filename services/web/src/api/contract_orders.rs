@@ -7,8 +7,8 @@ use crate::json::amount;
 use exchange_messages::attributes::{REDUCE_ONLY, STOP_LOSS_PRICE};
 use exchange_messages::contracts::rejection_text;
 use exchange_messages::event::RejectReason;
-use exchange_messages::terms::{OrderType, Side, TimeInForce};
-use exchange_messages::{AccountId, ParticipantId, Price, Qty};
+use exchange_messages::terms::{OrderType, Side, Terms, TimeInForce};
+use exchange_messages::{AccountId, ExchangeRules, ParticipantId, Price, Qty};
 use serde::Serialize;
 use utoipa::ToSchema;
 use views::ExchangeState;
@@ -71,24 +71,30 @@ pub(super) fn check(
     contract: Option<&ListedContract>,
     order: &AttributedTerms,
     has_amount: bool,
+    rules: wire::Rules,
 ) -> Result<(), RejectReason> {
     match contract {
         None if order.is_reduce_only() => Err(RejectReason::UnsupportedOrder),
-        Some(_) if has_amount || unsupported_field(order).is_some() => Err(RejectReason::UnsupportedOrder),
+        Some(_)
+            if has_amount && (order.is_reduce_only() || !rules.values_contract_orders_by_cost())
+                || unsupported_field(order).is_some() =>
+        {
+            Err(RejectReason::UnsupportedOrder)
+        }
         Some(listed) if { order.terms.price } >= { listed.contract.cap } => Err(RejectReason::PriceTooLarge),
         _ => Ok(()),
     }
 }
 
-/// Estimates an order's money, and checks that the account's funds or position cover it.
+/// Estimates the money of an order with this quantity, and checks that the account's funds or position cover it.
 pub(super) fn estimate(
     state: &ExchangeState,
     (owner, account): (ParticipantId, AccountId),
     listed: &ListedContract,
-    order: &AttributedTerms,
+    (order, qty): (&AttributedTerms, Qty),
     fills: &Fills,
 ) -> Result<Estimate, RejectReason> {
-    let (ledger, contract, terms) = (&state.ledger, listed.contract, order.terms);
+    let (ledger, contract, terms) = (&state.ledger, listed.contract, Terms { qty, ..order.terms });
     let rules = &state.orders.instrument(terms.instrument).ok_or(RejectReason::UnknownInstrument)?.terms;
     let (side, scale, fees) = (terms.side, ledger.scale(rules), ledger.markets.fees(rules, owner));
     let size = state.position_size(owner, (account, terms.instrument));
@@ -97,6 +103,11 @@ pub(super) fn estimate(
     let limit = if terms.order_type == OrderType::Market { fills.worst() } else { Some(terms.price) };
     let limit = limit.filter(|_| !order.is_reduce_only());
     let reserved = limit.map_or(0, |limit| contract.reservation(side, limit, terms.qty, scale, fees).0);
+    let cost = limit.map(|limit| ledger.value(rules, contract.margin(side, limit), qty));
+    let is_too_small = cost.is_some_and(|cost| cost < ledger.markets.of(rules).minimum_value.0);
+    if is_too_small && qty.0 > closable && state.rules.values_contract_orders_by_cost() {
+        return Err(RejectReason::OrderValueLimit);
+    }
     if order.is_reduce_only() {
         let open = state.open_orders_within(owner).map(|order| order.view);
         let here = open.filter(|open| (open.account, open.terms.instrument) == (account, terms.instrument));

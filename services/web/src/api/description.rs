@@ -1,6 +1,6 @@
 //! The OpenAPI description, generated from the request handlers.
 
-use super::{Format, Problem, bodies, fields, headers, instrument_list, market, order_list, routes};
+use super::{Format, Problem, bodies, fields, headers, market, order_list, routes};
 use crate::webhooks;
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
@@ -17,7 +17,7 @@ use utoipa::{Modify, OpenApi as _};
         title = "Lockstep", version = "1", license(name = "Apache-2.0 OR MIT"),
         description = "Trade, and see the market. Prices and amounts are decimal strings, times are milliseconds since the Unix epoch."
     ),
-    components(schemas(market::Stretch, fields::Time, Format, instrument_list::InstrumentKind, order_list::OrderFilter, Problem, webhooks::Webhook<'_>, webhooks::WebhookBatch<'_>)),
+    components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter, Problem, webhooks::Webhook<'_>, webhooks::WebhookBatch<'_>)),
     modifiers(&Routes, &Key),
 )]
 struct Description;

@@ -6,18 +6,23 @@
 use super::fields::Fields;
 use super::problem::Problem;
 use super::{PageSize, instrument};
+use crate::app::App;
 use crate::contracts::ContractState;
+use crate::listing::Listing;
 use orders::Instrument;
 use serde::Serialize;
-use utoipa::ToSchema;
+use std::sync::LazyLock;
+use utoipa::{IntoParams, ToSchema};
 use views::ExchangeState;
-use views::contracts::ListedContract;
+use views::contracts::{Contracts, ListedContract, folded};
 
 const FIRST_CONTRACT: usize = 1 << 16;
 /// The most contracts in a page without `limit`. Such a page has all other instruments, as released clients expect.
 const MAX_CONTRACTS: usize = 1_000;
 /// The most entries whose texts are searched for one page, because no event is applied meanwhile.
-const MAX_SEARCHED: usize = 10_000;
+const MAX_SEARCHED: usize = 50_000;
+/// Each word is a pass over the texts, and this is more than any question has.
+const MAX_WORDS: usize = 32;
 
 /// The kind of an instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -29,82 +34,187 @@ pub(crate) enum InstrumentKind {
     Contract,
 }
 
+/// The order of a list of contracts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum ContractOrder {
+    /// The most traded first.
+    Volume,
+    /// The earliest expiry first.
+    Expiry,
+}
+
 /// The parameters of a list of instruments.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query, rename_all = "camelCase")]
 pub(crate) struct InstrumentQuery {
+    /// only the newest instrument with this symbol. Only then does a contract show its rules and clarifications
+    #[param(example = "AMZN")]
     symbol: Option<String>,
-    with_delisted: bool,
+    /// false leaves out delisted instruments
+    include_delisted: Option<bool>,
+    /// true adds the contracts that were settled on earlier days
+    include_removed: Option<bool>,
+    /// only instruments of this kind
+    #[param(inline)]
     kind: Option<InstrumentKind>,
+    /// only contracts in this state
+    #[param(inline)]
     state: Option<ContractState>,
-    /// In ASCII lower case.
+    /// only the outcomes of this event
+    event: Option<String>,
+    /// only contracts of this category
+    category: Option<String>,
+    /// words that must all occur in the symbol, or in a contract's description, event or category. Case and accents are ignored
     search: Option<String>,
+    /// only contracts, in this order. An entry whose place changes between two pages can be skipped or repeated
+    #[param(inline)]
+    sort: Option<ContractOrder>,
+    /// the maximum number of results. Without it, only contracts are limited, to 1000
+    #[param(value_type = Option<u64>, minimum = 1, maximum = 1000)]
     limit: Option<usize>,
+    /// the previous page's `next` cursor
+    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     after: usize,
 }
 
 impl InstrumentQuery {
     /// Reads a query and ignores unknown parameters, as earlier releases did in the lists of instruments.
     pub(crate) fn of_lenient(query: Option<&str>) -> Result<Self, Problem> {
-        const NAMES: [&str; 7] = ["symbol", "includeDelisted", "kind", "state", "search", "limit", "after"];
-        Self::read(Fields::of_query_where(query, |name| NAMES.contains(&name))?)
+        static KNOWN: LazyLock<Vec<String>> = LazyLock::new(|| {
+            InstrumentQuery::into_params(|| None).into_iter().map(|parameter| parameter.name).collect()
+        });
+        Self::read(Fields::of_query_where(query, |name| KNOWN.iter().any(|known| known == name))?)
     }
 
     pub(super) fn read(mut fields: Fields) -> Result<Self, Problem> {
+        const FLAG: [(&str, bool); 2] = [("true", true), ("false", false)];
         let kinds = [("spot", InstrumentKind::Spot), ("contract", InstrumentKind::Contract)];
         let query = Self {
             symbol: fields.text("symbol")?,
-            with_delisted: fields
-                .word("includeDelisted", &[("true", true), ("false", false)])?
-                .unwrap_or(true),
+            include_delisted: fields.word("includeDelisted", &FLAG)?,
+            include_removed: fields.word("includeRemoved", &FLAG)?,
             kind: fields.word("kind", &kinds)?,
             state: fields.word("state", &ContractState::NAMES)?,
-            search: fields.text("search")?.map(|text| text.to_ascii_lowercase()),
+            event: fields.text("event")?,
+            category: fields.text("category")?,
+            search: fields.text("search")?.map(|text| folded(&text)),
+            sort: fields
+                .word("sort", &[("volume", ContractOrder::Volume), ("expiry", ContractOrder::Expiry)])?,
             limit: fields.has("limit").then(|| PageSize::limit(&mut fields)).transpose()?,
             after: fields.id("after")?.map_or(0, |after| usize::try_from(after).unwrap_or(usize::MAX)),
         };
+        if query.search.iter().flat_map(|text| text.split_whitespace()).count() > MAX_WORDS {
+            return Err(Problem::field("search", format!("search must have at most {MAX_WORDS} words")));
+        }
         fields.finish()?;
         Ok(query)
     }
 
-    fn matches(&self, state: &ExchangeState, found: &Instrument, contract: Option<&ListedContract>) -> bool {
-        let has_text = |part: &str| {
-            let has_part = |text: &str| text.to_ascii_lowercase().contains(part);
-            has_part(&{ found.terms.symbol }.to_string())
-                || contract.is_some_and(|it| has_part(&it.description))
+    fn has_words(&self, text: &str) -> bool {
+        self.search.iter().flat_map(|search| search.split_whitespace()).all(|word| text.contains(word))
+    }
+
+    fn matches_spot(&self, state: &ExchangeState, found: &Instrument) -> bool {
+        self.kind != Some(InstrumentKind::Contract)
+            && (self.state, &self.event, &self.category) == (None, &None, &None)
+            && (self.include_delisted != Some(false) || !state.ledger.markets.of(&found.terms).is_delisted)
+            && (self.search.is_none() || self.has_words(&folded(&{ found.terms.symbol }.to_string())))
+    }
+
+    fn matches_contract(&self, table: &Contracts, listed: &ListedContract) -> bool {
+        self.kind != Some(InstrumentKind::Spot)
+            && self.state.is_none_or(|wanted| ContractState::of(listed) == wanted)
+            && self.event.as_ref().is_none_or(|event| listed.question.event.as_bytes() == event.as_bytes())
+            && self
+                .category
+                .as_ref()
+                .is_none_or(|category| table.text(listed, |texts| &texts.category) == category)
+            && self.has_words(&listed.words)
+    }
+
+    /// The contracts that the list examines, with their indexes, from the index `first` on.
+    fn contracts<'a>(
+        &self,
+        table: &'a Contracts,
+        first: usize,
+    ) -> Box<dyn Iterator<Item = (usize, &'a ListedContract)> + 'a> {
+        if self.state == Some(ContractState::Removed) || self.include_removed == Some(true) {
+            Box::new(table.all().iter().enumerate().skip(first))
+        } else {
+            Box::new(table.existing(first))
+        }
+    }
+
+    /// A page of a sorted list, whose cursor is the number of entries on the earlier pages.
+    fn sorted_page(&self, state: &ExchangeState, order: ContractOrder) -> (Vec<Instrument>, Option<String>) {
+        let table = &state.ledger.contracts;
+        let key = |(index, listed): (usize, &ListedContract)| match order {
+            ContractOrder::Volume => (u64::MAX - listed.volume.0, index),
+            ContractOrder::Expiry => ({ listed.contract.expiry }.0, index),
         };
-        self.kind.is_none_or(|kind| (kind == InstrumentKind::Contract) == contract.is_some())
-            && self.state.is_none_or(|wanted| contract.map(ContractState::of) == Some(wanted))
-            && (self.with_delisted || !state.ledger.markets.of(&found.terms).is_delisted)
-            && self.search.as_deref().is_none_or(has_text)
+        let mut keys: Vec<_> = self
+            .contracts(table, 0)
+            .filter(|(_, listed)| self.matches_contract(table, listed))
+            .map(key)
+            .collect();
+        let end = self.after.saturating_add(self.limit.unwrap_or(MAX_CONTRACTS));
+        let next = (end < keys.len()).then(|| end.to_string());
+        if next.is_some() {
+            keys.select_nth_unstable(end);
+            keys.truncate(end);
+        }
+        keys.sort_unstable();
+        let page = keys
+            .iter()
+            .skip(self.after)
+            .filter_map(|(_, index)| state.orders.instrument(table.all()[*index].terms.instrument));
+        (page.copied().collect(), next)
     }
 
     /// The instruments of the page, and the cursor of the next one. With a symbol, the other parameters do not apply.
     pub(crate) fn page(&self, state: &ExchangeState) -> Result<(Vec<Instrument>, Option<String>), Problem> {
         if let Some(symbol) = &self.symbol {
             return Ok((vec![*instrument(state, symbol)?], None));
+        } else if let Some(order) = self.sort {
+            return Ok(self.sorted_page(state, order));
         }
+        let table = &state.ledger.contracts;
         let others = state.orders.instruments().filter(|found| !{ found.terms.instrument }.is_contract());
-        let others = (1..).zip(others).skip(self.after).map(|(number, found)| (number, found, None));
-        let (table, first) = (&state.ledger.contracts, self.after.saturating_sub(FIRST_CONTRACT - 1));
-        let contracts: Box<dyn Iterator<Item = _>> = if self.state == Some(ContractState::Removed) {
-            Box::new(table.all().iter().enumerate().skip(first))
-        } else {
-            Box::new(table.existing(first))
-        };
-        let contracts = contracts.filter_map(|(index, listed)| {
-            Some((FIRST_CONTRACT + index, state.orders.instrument(listed.terms.instrument)?, Some(listed)))
-        });
+        let others = (1..)
+            .zip(others)
+            .skip(self.after)
+            .map(|(number, found)| (number, self.matches_spot(state, found).then_some(found)));
+        let contracts =
+            self.contracts(table, self.after.saturating_sub(FIRST_CONTRACT - 1)).map(|(index, listed)| {
+                let found = self
+                    .matches_contract(table, listed)
+                    .then(|| state.orders.instrument(listed.terms.instrument));
+                (FIRST_CONTRACT + index, found.flatten())
+            });
         let (mut page, mut counted) = (Vec::new(), 0);
-        for (searched, (number, found, contract)) in others.chain(contracts).enumerate() {
-            let matches = self.matches(state, found, contract);
-            counted += usize::from(matches && (self.limit.is_some() || contract.is_some()));
+        for (searched, (number, found)) in others.chain(contracts).enumerate() {
+            counted += usize::from(found.is_some() && (self.limit.is_some() || number >= FIRST_CONTRACT));
             if counted > self.limit.unwrap_or(MAX_CONTRACTS)
                 || self.search.is_some() && searched == MAX_SEARCHED
             {
                 return Ok((page, Some((number - 1).to_string())));
             }
-            page.extend(matches.then_some(*found));
+            page.extend(found.copied());
         }
         Ok((page, None))
+    }
+
+    /// The same page in the form of the API.
+    pub(crate) fn listings(&self, app: &App) -> Result<(Vec<Listing>, Option<String>), Problem> {
+        let (page, next) = self.page(&app.state())?;
+        let show = |found: &Instrument, state: &ExchangeState| {
+            let mut listing = Listing::of(found, state);
+            let asked = state.ledger.contracts.get(found.terms.instrument).filter(|_| self.symbol.is_some());
+            listing.contract.iter_mut().zip(asked).for_each(|(info, listed)| info.add_rules(listed, state));
+            listing
+        };
+        Ok((app.show(&page, show), next))
     }
 }
 

@@ -3,11 +3,10 @@
 
 use super::errors;
 use super::fields::{Fields, Time};
-use super::instrument_list::{InstrumentKind, InstrumentQuery};
+use super::instrument_list::InstrumentQuery;
 use super::problem::Problem;
 use super::{Cursor, PageSize, history_unavailable, instrument, json};
 use crate::app::App;
-use crate::contracts::ContractState;
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Trade, levels, millis};
 use crate::listing::Listing;
@@ -111,15 +110,7 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
 /// Gives the last price, the best bid and ask, and the statistics of 24 hours.
 #[utoipa::path(
     get, path = "/v1/marketdata/ticker", tag = "market data", operation_id = "listTickers",
-    params(
-        ("symbol" = Option<String>, Query, description = "only this instrument", example = "AMZN"),
-        ("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments"),
-        ("kind" = Option<InstrumentKind>, Query, description = "only instruments of this kind"),
-        ("state" = Option<ContractState>, Query, description = "only contracts in this state. Removed ones are otherwise left out"),
-        ("search" = Option<String>, Query, description = "a part of the symbol or of a contract's description"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results. Without it, only contracts are limited, to 1000", minimum = 1, maximum = 1000),
-        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-    ),
+    params(InstrumentQuery),
     responses(
         (status = 200, description = "one for each instrument", body = Tickers),
         errors::UnknownSymbol, errors::CatchingUp,
@@ -147,15 +138,7 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
 /// Lists the instruments.
 #[utoipa::path(
     get, path = "/v1/marketdata/instruments", tag = "market data", operation_id = "listInstruments",
-    params(
-        ("symbol" = Option<String>, Query, description = "only the newest instrument with this symbol"),
-        ("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments"),
-        ("kind" = Option<InstrumentKind>, Query, description = "only instruments of this kind"),
-        ("state" = Option<ContractState>, Query, description = "only contracts in this state. Removed ones are otherwise left out"),
-        ("search" = Option<String>, Query, description = "a part of the symbol or of a contract's description"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results. Without it, only contracts are limited, to 1000", minimum = 1, maximum = 1000),
-        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-    ),
+    params(InstrumentQuery),
     responses(
         (status = 200, description = "the instruments", body = Listings),
         errors::UnknownSymbol, errors::CatchingUp,
@@ -165,8 +148,8 @@ pub(super) async fn instruments(
     State(app): State<Arc<App>>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let (page, next) = InstrumentQuery::of_lenient(query.as_deref())?.page(&app.state())?;
-    Ok(public(&Listings { instruments: app.show(&page, Listing::of), next }, CACHE_ONE_SECOND))
+    let (instruments, next) = InstrumentQuery::of_lenient(query.as_deref())?.listings(&app)?;
+    Ok(public(&Listings { instruments, next }, CACHE_ONE_SECOND))
 }
 
 /// Shows an order book, aggregated by price level.

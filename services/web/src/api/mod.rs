@@ -30,7 +30,7 @@ mod order_list;
 pub(crate) mod orders;
 pub(crate) mod page;
 mod participant;
-mod positions;
+pub(crate) mod positions;
 mod preview;
 pub(crate) mod problem;
 mod queue;
@@ -204,7 +204,7 @@ pub(crate) enum Format {
 
 /// The page size and output format of a list request.
 #[derive(Clone, Copy, Debug)]
-struct PageSize {
+pub(crate) struct PageSize {
     format: Format,
     limit: usize,
 }
@@ -222,7 +222,7 @@ impl PageSize {
         Ok(Self { format, limit: Self::limit_or(fields, default)? })
     }
 
-    fn limit(fields: &mut Fields) -> Result<usize, Problem> {
+    pub(crate) fn limit(fields: &mut Fields) -> Result<usize, Problem> {
         Self::limit_or(fields, Self::DEFAULT)
     }
 

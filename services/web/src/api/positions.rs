@@ -4,9 +4,9 @@ use super::fields::Fields;
 use super::guard::Trader;
 use super::problem::Problem;
 use super::reads::charge_search;
-use super::{PageSize, entry, errors, instrument_if_given, json};
+use super::{Format, PageSize, csv, entry, errors, history_unavailable, instrument_if_given, json};
 use crate::app::App;
-use crate::contracts::ContractPosition;
+use crate::contracts::{ClosedPosition, ContractPosition};
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use exchange_messages::{AccountId, InstrumentId};
@@ -14,14 +14,23 @@ use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use views::contracts::{PositionKey, PositionRecord};
-use views::history::MAX_SEARCHED;
+use views::history::{LogKey, MAX_SEARCHED, Page};
 
 /// A page of positions in contracts.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ContractPositions {
     /// The open positions, by account.
-    positions: Vec<ContractPosition>,
+    pub(crate) positions: Vec<ContractPosition>,
     /// The next page's cursor: pass it as `after`. Null on the last page.
+    pub(crate) next: Option<String>,
+}
+
+/// A page of closed positions.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ClosedPositions {
+    /// The newest first.
+    positions: Vec<ClosedPosition>,
+    /// The next page's cursor: pass it as `before`. Null on the last page.
     next: Option<String>,
 }
 
@@ -78,4 +87,49 @@ pub(super) async fn list(
     charge_search(&app, trader, searched as u64);
     let positions = app.show(&records, ContractPosition::of).into_iter().flatten().collect();
     Ok(json(&ContractPositions { positions, next }))
+}
+
+/// Lists what settlements and fills have closed of positions in contracts, with its cost, payment and result.
+#[utoipa::path(
+    get, path = "/v1/position/closed", tag = "account", operation_id = "listClosedPositions",
+    params(
+        ("symbol" = Option<String>, Query, description = "only those in this contract"),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
+        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
+        ("format" = Option<Format>, Query, description = "`csv` for a spreadsheet"),
+    ),
+    responses(
+        (status = 200, description = "those of all accounts of this key's owner, since rules 11", content((ClosedPositions = "application/json"), (String = "text/csv"))),
+        errors::UnknownSymbol, errors::CatchingUp,
+    ),
+)]
+pub(super) async fn closed(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let (symbol, before) = (fields.text("symbol")?, fields.id("before")?.unwrap_or(u64::MAX));
+    let PageSize { format, limit } = PageSize::read(&mut fields)?;
+    fields.finish()?;
+    let (instrument, log) = {
+        let state = app.state();
+        let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
+        (instrument_if_given(&state, symbol.as_deref())?, state.history.log(LogKey::ClosedPositions(owner)))
+    };
+    let is_asked =
+        |record: &views::contracts::ClosedPosition| instrument.is_none_or(|id| id == { record.instrument });
+    let page = if log.has_provisional_numbers() {
+        Err(views::history::MissingHistory::error())
+    } else {
+        log.page(before, limit, wire::Nanos(0), &is_asked, &|_, _| false)
+    };
+    let Page { records, next } = page.map_err(|error| history_unavailable(&error))?;
+    charge_search(&app, trader, log.records_read());
+    let positions: Vec<_> = app.show(&records, ClosedPosition::of).into_iter().flatten().collect();
+    let next = next.map(|next| next.to_string());
+    Ok(match format {
+        Format::Json => json(&ClosedPositions { positions, next }),
+        Format::Csv => csv::response("positions", &ClosedPosition::COLUMNS, &positions, next),
+    })
 }

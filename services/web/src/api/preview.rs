@@ -67,27 +67,24 @@ pub(super) fn of(
         contract_orders::explain(order, reason).unwrap_or_else(|| refusals::of_order(reason, state, id))
     };
     let contract = state.ledger.contracts.get(id);
-    contract_orders::check(contract, order, requested.amount.is_some()).map_err(rejected)?;
+    contract_orders::check(contract, order, requested.amount.is_some(), state.rules).map_err(rejected)?;
     let (mut terms, funded_at) = super::attributes::preview(state, order)?;
     if let Some(amount) = requested.amount {
         terms.qty = quantity_for(state, instrument, &terms, amount).map_err(rejected)?;
     }
     let terms = &terms;
     let scale = state.ledger.value(&instrument.terms, Price(1), Qty(1));
-    check_terms(instrument, &state.ledger.markets.of(&instrument.terms), scale, terms).map_err(rejected)?;
+    let mut market = state.ledger.markets.of(&instrument.terms);
+    if contract.is_some() && state.rules.values_contract_orders_by_cost() {
+        // It applies to the order's cost, which is estimated below.
+        market.minimum_value = Money(0);
+    }
+    check_terms(instrument, &market, scale, terms).map_err(rejected)?;
     if triggers_at_once(instrument, terms) {
         return Err(refusals::of_reached_stop(state, terms)
             .unwrap_or_else(|| rejected(RejectReason::StopPriceRefused)));
     }
-    let mut limit = instrument.limit(terms);
-    if let Some(listed) = contract
-        && terms.order_type == OrderType::Market
-        && state.rules.bounds_market_orders_in_contracts()
-    {
-        let best = state.market.books().levels(id, terms.side.opposite()).next().map(|level| level.price);
-        let bands = &instrument.terms.bands;
-        limit = listed.contract.bound_market_order(terms.side, limit, bands, instrument.reference, best);
-    }
+    let limit = worst_price(state, instrument, terms);
     let fills = estimate(state, instrument, terms, limit);
     if terms.post_only == PostOnly::Yes && fills.qty > 0 {
         return Err(rejected(RejectReason::WouldTake));
@@ -105,8 +102,8 @@ pub(super) fn of(
         OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, fees.taker),
         OrderType::Market => at(instrument.reference),
     };
-    let in_contract =
-        contract.map(|listed| contract_orders::estimate(state, (owner, account), listed, order, &fills));
+    let in_contract = contract
+        .map(|listed| contract_orders::estimate(state, (owner, account), listed, (order, terms.qty), &fills));
     let in_contract = in_contract.transpose().map_err(rejected)?;
     let money = match (&in_contract, terms.side) {
         (Some(Estimate { reserved, .. }), _) => Some((rules.currency, *reserved)),
@@ -159,6 +156,26 @@ pub(super) fn of(
 
 /// The quantity that the engine would give an order sized by amount: the whole lots that the amount covers at
 /// the limit price or, for a market order, against the current book.
+/// The worst price at which an order may trade.
+fn worst_price(state: &ExchangeState, instrument: &Instrument, terms: &Terms) -> Price {
+    let (id, limit) = (instrument.terms.instrument, instrument.limit(terms));
+    match state.ledger.contracts.get(id) {
+        Some(listed)
+            if terms.order_type == OrderType::Market && state.rules.bounds_market_orders_in_contracts() =>
+        {
+            let best = state.market.books().levels(id, terms.side.opposite()).next().map(|level| level.price);
+            listed.contract.bound_market_order(
+                terms.side,
+                limit,
+                &instrument.terms.bands,
+                instrument.reference,
+                best,
+            )
+        }
+        _ => limit,
+    }
+}
+
 fn quantity_for(
     state: &ExchangeState,
     instrument: &Instrument,
@@ -166,7 +183,9 @@ fn quantity_for(
     amount: Money,
 ) -> Result<Qty, RejectReason> {
     let lot = { instrument.terms.lot }.0;
-    let value = |price, qty| state.ledger.value(&instrument.terms, price, Qty(qty));
+    let contract = state.ledger.contracts.get(instrument.terms.instrument);
+    let cost = |price| contract.map_or(price, |listed| listed.contract.margin(terms.side, price));
+    let value = |price, qty| state.ledger.value(&instrument.terms, cost(price), Qty(qty));
     let paid_for =
         |money: i128, price| u64::try_from(money / value(price, 1)).unwrap_or(u64::MAX) / lot * lot;
     if terms.order_type != OrderType::Market {
@@ -180,7 +199,7 @@ fn quantity_for(
     if instrument.phase() != Phase::Continuous {
         return Err(RejectReason::NotInThisPhase);
     }
-    let (limit, mut left, mut qty) = (instrument.limit(terms), amount.0, 0);
+    let (limit, mut left, mut qty) = (worst_price(state, instrument, terms), amount.0, 0);
     let levels = state.market.books().levels(instrument.terms.instrument, terms.side.opposite());
     for level in levels.take_while(|level| accepts(terms.side, limit, level.price)) {
         let offered = level.qty.0 + level.hidden.0;

@@ -32,6 +32,7 @@ pub(super) fn needing_state() -> Vec<Route> {
         (Read, routes!(account::movements)),
         (Read, routes!(account::holdings)),
         (Read, routes!(positions::list)),
+        (Read, routes!(positions::closed)),
         (Read, routes!(keys::list)),
         (Read, routes!(funding::show)),
         (Read, routes!(funding::show_deposit)),

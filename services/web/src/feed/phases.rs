@@ -4,8 +4,8 @@
 use super::channel::SnapshotFn;
 use super::{Channels, Topic};
 use crate::auction::CallReason;
-use crate::contracts::ContractState;
-use crate::json::Phase;
+use crate::contracts::{ContractResult, ContractState};
+use crate::json::{Phase, millis};
 use exchange_messages::{InstrumentId, Symbol};
 use serde::Serialize;
 use serde_json::json;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use views::ExchangeState;
 
 /// The phase of an instrument.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct InstrumentPhase {
     #[serde(serialize_with = "symbol_text")]
@@ -25,6 +25,10 @@ struct InstrumentPhase {
     earliest_end: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     contract_state: Option<ContractState>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiry_time: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<ContractResult>,
 }
 
 fn symbol_text<S: serde::Serializer>(symbol: &Symbol, to: S) -> Result<S::Ok, S::Error> {
@@ -68,18 +72,22 @@ impl PublishedPhases {
             let instrument = state.orders.instrument(id)?;
             let (reason, earliest_end) = CallReason::of(id, state);
             let (symbol, phase) = (instrument.terms.symbol, instrument.phase().into());
-            let contract_state = state.ledger.contracts.get(id).map(ContractState::of);
-            let now = InstrumentPhase { symbol, phase, reason, earliest_end, contract_state };
+            let listed = state.ledger.contracts.get(id);
+            let (contract_state, result) =
+                (listed.map(ContractState::of), listed.and_then(ContractResult::of));
+            let expiry_time = listed.map(|listed| millis(listed.contract.expiry));
+            let now =
+                InstrumentPhase { symbol, phase, reason, earliest_end, contract_state, expiry_time, result };
             if contract_state == Some(ContractState::Removed) {
                 return self.0.remove(&id).map(|_| now);
             }
-            (self.0.insert(id, now) != Some(now)).then_some(now)
+            (self.0.insert(id, now.clone()).as_ref() != Some(&now)).then_some(now)
         };
         instruments.filter_map(changed).collect()
     }
 
     fn snapshot(&self, seq: u64) -> SnapshotFn {
-        let all: Vec<_> = self.0.values().copied().collect();
+        let all: Vec<_> = self.0.values().cloned().collect();
         Arc::new(move || text(seq, &all))
     }
 }

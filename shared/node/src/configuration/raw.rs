@@ -158,7 +158,7 @@ section! {
     Timing {
         /// Idle time after which a stream sends a heartbeat.
         heartbeat: Duration = "10ms",
-        /// Idle time after which the sequencer logs a tick, a command that advances the engines' clock.
+        /// Idle time after which the sequencer logs a tick, a command that advances the engines' clock. At most 30 s count.
         tick: Duration = "1s",
         /// Interval of a node's status reports: 10ms or more.
         status: Duration = "100ms",

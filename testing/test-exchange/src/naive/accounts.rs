@@ -245,7 +245,7 @@ impl Model {
             return Err(RejectReason::OrderQtyLimit);
         }
         let (value, cost) = self.value_and_cost(order, at_once);
-        if over(value, { limits.order_value }.0) {
+        if over(value, { limits.order_value }.0) && !self.only_closes(order, old) {
             return Err(RejectReason::OrderValueLimit);
         }
         let (mut long, mut short) = (held.position + buys, held.position - sells);

@@ -331,6 +331,7 @@ impl Model {
 
     fn set_bands(&mut self, c: &SetBands) -> Result<(), RejectReason> {
         let (instrument, controls) = (c.instrument, self.attached_controls());
+        let cap = self.cap(instrument).filter(|_| self.rules >= 11).map(Price);
         let Some(known) = self.instruments.get_mut(&instrument.0) else {
             return Err(RejectReason::UnknownInstrument);
         };
@@ -340,6 +341,9 @@ impl Model {
         };
         if instrument.is_contract() && controls.is_some_and(|controls| controls != Default::default()) {
             return Err(RejectReason::UnsupportedOrder);
+        }
+        if cap.is_some_and(|cap| { bands.low } >= cap || { bands.reference } >= cap || { bands.high } > cap || { bands.collar } > cap) {
+            return Err(RejectReason::PriceTooLarge);
         }
         if { bands.reference }.0 != 0 {
             known.set_reference({ bands.reference }.0, self.last_trade);

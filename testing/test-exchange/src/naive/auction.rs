@@ -40,8 +40,10 @@ impl Model {
                 self.report_pending(&self.open_where(|_| true));
             }
             self.instruments.keys().copied().collect()
-        } else if self.instruments.contains_key(&{ c.instrument }.0) {
-            vec![{ c.instrument }.0]
+        } else if self.instruments.contains_key(&{ c.instrument }.0)
+            && let Ok(named) = self.named_instruments(c.instrument)
+        {
+            named.iter().map(|id| id.0).collect()
         } else {
             return self.refuse(0x41, RejectReason::UnknownInstrument);
         };
@@ -55,6 +57,7 @@ impl Model {
         {
             self.refuse(0x41, RejectReason::PhaseNotReachable);
         }
+        self.hold_or_release_results(c.act);
     }
 
     /// Whether the present command is a step of the calendar, under rules 6.
@@ -69,11 +72,18 @@ impl Model {
         let (is_for_all, has_own_halt) =
             (self.rules >= 11 && { c.instrument } == InstrumentId::ALL, !self.halted_with_all.contains(&id));
         let is_kept = is_kept || is_for_all && has_own_halt && c.phase != Halted;
+        let is_idle = self.rules >= 11
+            && !scheduled
+            && self.is_contract(id)
+            && (self.listed(id).is_pending
+                || self.state(id) == exchange_messages::contracts::ContractState::Ended);
         match (self.phase(id), c.phase) {
             (Halted, Halted) if !is_for_all && !has_own_halt => {
                 self.halted_with_all.retain(|other| *other != id);
             }
             _ if self.markets[&id.0].is_delisted => return false,
+            (Closed, Halted) if is_idle && !is_for_all => _ = self.announce_phase(id, Halted, c.act),
+            (Halted, Continuous) if is_idle && !is_kept => _ = self.announce_phase(id, Closed, c.act),
             step if self.is_contract(id)
                 && (scheduled || !matches!(step, (Continuous, Halted) | (Halted, Continuous))) =>
             {

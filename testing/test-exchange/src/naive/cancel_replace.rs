@@ -242,6 +242,7 @@ impl Model {
         } else {
             order.show();
         }
+        self.check_minimum_cost(&order, Some(old))?;
         self.check_permission(&order, Some(old))?;
         self.check_risk_limits(&order, Some(old), false)?;
         if old.ladder == LadderKind::Book && !keeps {

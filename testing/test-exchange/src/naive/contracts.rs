@@ -3,11 +3,11 @@
 use super::prices::by_the_exchange;
 use super::{Fault, Instrument, Model};
 use crate::support::OwnedExtension;
-use exchange_messages::command::{EndContract, ListContract, SettleContract};
-use exchange_messages::contracts::{Contract, ContractState};
+use exchange_messages::command::{EndContract, ListContract, SetCustomerLimits};
+use exchange_messages::contracts::{Announcement, Contract, ContractState, QuestionTerms};
 use exchange_messages::event::{CancelReason, ContractChanged, InstrumentDefined, RejectReason};
-use exchange_messages::terms::{Checks, InstrumentTerms, Phase};
-use exchange_messages::{AttachmentKind, InstrumentId, Money, Price, Symbol};
+use exchange_messages::terms::{Checks, InstrumentTerms, Phase, RiskLimits};
+use exchange_messages::{AttachmentKind, InstrumentId, Money, Price, Qty, Symbol};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::operators::OperatorAction;
 use wire::{Nanos, Seq, SessionId};
@@ -32,8 +32,12 @@ pub(super) struct Contracts {
 }
 
 #[derive(Clone, Debug)]
-struct Listed {
-    contract: Contract,
+pub(super) struct Listed {
+    pub(super) contract: Contract,
+    pub(super) question: QuestionTerms,
+    /// Whether it waits for its start.
+    pub(super) is_pending: bool,
+    pub(super) result: Option<Announcement>,
     description: String,
     pool: i128,
 }
@@ -63,7 +67,11 @@ impl Model {
         self.contracts.listed.contains_key(&id)
     }
 
-    fn listed_mut(&mut self, id: InstrumentId) -> &mut Listed {
+    pub(super) fn listed(&self, id: InstrumentId) -> &Listed {
+        &self.contracts.listed[&id]
+    }
+
+    pub(super) fn listed_mut(&mut self, id: InstrumentId) -> &mut Listed {
         self.contracts.listed.get_mut(&id).expect("a contract")
     }
 
@@ -89,13 +97,19 @@ impl Model {
             || is_reserved && self.fault != Some(Fault::SymbolFreeAtOnce)
     }
 
-    fn announce_contract(&mut self, id: InstrumentId, act: OperatorAction, more: Option<OwnedExtension>) {
-        let Listed { contract, pool, .. } = self.contracts.listed[&id];
+    pub(super) fn announce_contract(
+        &mut self,
+        id: InstrumentId,
+        act: OperatorAction,
+        more: Option<OwnedExtension>,
+    ) {
+        let Listed { contract, pool, result, .. } = self.contracts.listed[&id];
+        let more = more.or(result.map(OwnedExtension::Announced));
         let body = ContractChanged { instrument: id, contract, pool: Money(pool), act };
         self.report_extended(SessionId(0), body, more);
     }
 
-    fn enter_state(&mut self, id: InstrumentId, state: ContractState, act: OperatorAction) {
+    pub(super) fn enter_state(&mut self, id: InstrumentId, state: ContractState, act: OperatorAction) {
         self.listed_mut(id).contract.state = state;
         self.announce_contract(id, act, None);
     }
@@ -114,7 +128,18 @@ impl Model {
             && description.len() <= 500
             && !description.chars().all(char::is_whitespace)
             && !description.chars().any(char::is_control);
-        if !is_valid {
+        let question: QuestionTerms =
+            self.attached.get().value().filter(|_| self.rules >= 11).unwrap_or_default();
+        let QuestionTerms { event, start, wait, position_limit } = question;
+        let has_title = self.rules >= 11 && self.attached.get().get(AttachmentKind::EventTitle).is_some();
+        let is_question = self.is_valid_text(AttachmentKind::EventTitle, 500, false)
+            && self.is_valid_text(AttachmentKind::QuestionRules, 7_000, true)
+            && self.is_valid_text(AttachmentKind::Source, 500, false)
+            && self.is_valid_text(AttachmentKind::Category, 100, false)
+            && (!has_title || !event.is_empty())
+            && start < expiry
+            && wait.0 <= 30 * DAY;
+        if !is_valid || self.rules >= 11 && !is_question {
             return Err(RejectReason::OutOfRange);
         }
         let (decimals, _) = *self.currencies.get(&currency.0).ok_or(RejectReason::UnknownCurrency)?;
@@ -134,10 +159,40 @@ impl Model {
         let fits = c.price_decimals <= 12 && c.quantity_decimals <= 12 && (0..=12).contains(&finer);
         let (terms, market) =
             self.new_market(terms).filter(|_| fits).ok_or(RejectReason::InstrumentRefused)?;
+        if self.rules >= 11 && !market.fits(cap.0) {
+            return Err(RejectReason::InstrumentRefused);
+        }
+        let outcomes = self.outcomes(event);
+        let trading: Vec<_> =
+            outcomes.iter().copied().filter(|id| self.state(*id) == ContractState::Trading).collect();
+        let differs = |id: &InstrumentId| {
+            let (theirs, listed) = (self.instruments[&id.0].terms, self.listed(*id));
+            (theirs.currency, theirs.price_decimals, listed.contract.cap, listed.question.wait)
+                != (currency, c.price_decimals, cap, wait)
+        };
+        match (outcomes.is_empty(), has_title) {
+            _ if event.is_empty() => {}
+            (true, true) => {}
+            (true, false) => return Err(RejectReason::UnknownInstrument),
+            (false, true) => return Err(RejectReason::DuplicateClOrdId),
+            (false, false) if trading.is_empty() => return Err(RejectReason::TooLate),
+            (false, false) if trading.iter().any(differs) => return Err(RejectReason::OrderMismatch),
+            (false, false) => {}
+        }
+        let (is_pending, has_own_halt) = (start.0 > self.now, |id: &InstrumentId| {
+            self.phase(*id) == Phase::Halted && !self.halted_with_all.contains(id)
+        });
+        let phase = match is_pending {
+            _ if !trading.is_empty() && trading.iter().all(has_own_halt) => Phase::Halted,
+            true => Phase::Closed,
+            false => Phase::Continuous,
+        };
         let contract = Contract { cap, expiry, final_price: Price(0), state: ContractState::Trading };
-        let terms = self.halt_with_all(terms);
+        let terms = self.halt_with_all(InstrumentTerms { phase, ..terms });
         self.contracts.uses.insert(slot, generation);
-        self.contracts.listed.insert(id, Listed { contract, description, pool: 0 });
+        self.contracts
+            .listed
+            .insert(id, Listed { contract, question, is_pending, result: None, description, pool: 0 });
         self.markets.insert(id.0, market);
         self.instruments
             .insert(id.0, Instrument { terms, last: 0, reference: 0, prices: Default::default() });
@@ -147,23 +202,34 @@ impl Model {
             Some(OwnedExtension::Contract(contract)),
         );
         self.announce_contract(id, c.act, None);
+        if position_limit != Qty(0) {
+            let general = self.general_customer_limits();
+            let position = [general.position, position_limit]
+                .into_iter()
+                .filter(|limit| limit.0 != 0)
+                .min()
+                .expect("one is given");
+            let limits =
+                SetCustomerLimits { instrument: id, limits: RiskLimits { position, ..general }, act: c.act };
+            self.execute_rules_7(exchange_messages::Command::SetCustomerLimits(&limits))?;
+        }
         Ok(())
     }
 
     pub(super) fn end_contract(&mut self, c: &EndContract) -> Result<(), RejectReason> {
-        let (id, at) = (c.instrument, { c.at }.0);
-        let (contract, ..) = self.contract(id).ok_or(RejectReason::UnknownInstrument)?;
-        match (contract.state, at > self.now) {
-            (ContractState::Trading, true) => {
-                self.listed_mut(id).contract.expiry = c.at;
+        self.cap(c.instrument).ok_or(RejectReason::UnknownInstrument)?;
+        let (mut named, is_later) = (self.named_instruments(c.instrument)?, { c.at }.0 > self.now);
+        named.retain(|id| self.state(*id) == ContractState::Trading);
+        if named.is_empty() && is_later {
+            return Err(RejectReason::TooLate);
+        }
+        for id in named {
+            self.listed_mut(id).contract.expiry = c.at.max(Nanos(self.now));
+            if is_later {
                 self.announce_contract(id, c.act, None);
-            }
-            (ContractState::Trading, false) => {
-                self.listed_mut(id).contract.expiry = Nanos(self.now);
+            } else {
                 self.stop_trading(id, c.act);
             }
-            (_, true) => return Err(RejectReason::TooLate),
-            (_, false) => {}
         }
         Ok(())
     }
@@ -179,34 +245,10 @@ impl Model {
     }
 
     fn stop_trading(&mut self, id: InstrumentId, act: OperatorAction) {
+        self.listed_mut(id).is_pending = false;
         self.announce_phase(id, Phase::Closed, act);
         self.enter_state(id, ContractState::Ended, act);
         self.cancel_without_result(&self.open_where(|o| o.ask.instrument == id), CancelReason::Expired);
-    }
-
-    pub(super) fn settle_contract(&mut self, c: &SettleContract) -> Result<(), RejectReason> {
-        let (id, price) = (c.instrument, c.price);
-        let (contract, ..) = self.contract(id).ok_or(RejectReason::UnknownInstrument)?;
-        if contract.state == ContractState::Trading {
-            return Err(RejectReason::MarketNotClosed);
-        }
-        if price < Price(0) || price > { contract.cap } {
-            return Err(RejectReason::OutOfRange);
-        }
-        if contract.state != ContractState::Ended {
-            return if price == { contract.final_price } {
-                Ok(())
-            } else {
-                Err(RejectReason::AlreadyDefined)
-            };
-        }
-        self.report_pending(&self.open_where(|o| o.ask.instrument == id));
-        self.listed_mut(id).contract.final_price = price;
-        self.enter_state(id, ContractState::Settling, c.act);
-        if self.contracts_in(ContractState::Settling) == [id] {
-            self.settle_slice();
-        }
-        Ok(())
     }
 
     /// The command that produced the last slice of a settlement, while more follow.
@@ -222,7 +264,7 @@ impl Model {
         }
     }
 
-    fn settle_slice(&mut self) {
+    pub(super) fn settle_slice(&mut self) {
         let (mut left, act) = (self.slice_len(), by_the_exchange("settlement"));
         for id in self.contracts_in(ContractState::Settling) {
             self.contracts.last_slice = (self.seq, self.now);
@@ -240,6 +282,7 @@ impl Model {
 
     /// The time has gone back.
     pub(super) fn reset_contract_times(&mut self) {
+        self.forget_running_log();
         let Contracts { removed, last_slice: (_, sliced), .. } = &mut self.contracts;
         removed.values_mut().chain([sliced]).for_each(|at| *at = self.now.min(*at));
     }
@@ -251,6 +294,7 @@ impl Model {
             self.contracts.removed.insert(known.terms.symbol, self.now);
             self.contracts.listed.remove(&id);
             self.markets.remove(&id.0);
+            self.forget_protection_in(id);
             self.holdings.retain(|(_, of)| *of != id.0);
             let with_rights = self.risk.keys().chain(self.permissions.keys()).filter(|(_, of)| *of == id.0);
             self.contracts.unblocked.extend(with_rights.map(|(account, _)| *account));

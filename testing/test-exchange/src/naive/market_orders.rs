@@ -60,12 +60,12 @@ impl Model {
                 0
             };
             let wanted = there.min(most - offer.qty);
-            let qty = amount.map_or(wanted, |amount| {
-                wanted.min(self.bought_for(instrument, amount - offer.value, price))
-            });
+            let cost = self.margin(instrument, order.ask.side, price);
+            let qty = amount
+                .map_or(wanted, |amount| wanted.min(self.bought_for(instrument, amount - offer.value, cost)));
             offer = Offer {
                 qty: offer.qty + qty,
-                value: offer.value + self.value(instrument, price, qty),
+                value: offer.value + self.value(instrument, cost, qty),
                 last: price,
             };
             if !passes || qty < wanted {
@@ -151,14 +151,19 @@ impl Model {
             _ if amount.0 <= 0 => Err(RejectReason::ZeroQuantity),
             _ if ask.has_limit() && ask.price <= 0 => Err(RejectReason::PriceNotPositive),
             _ if ask.has_limit() && ask.price > 1 << 40 => Err(RejectReason::PriceTooLarge),
-            _ if ask.has_limit() => Ok(self.bought_for(ask.instrument, amount.0, ask.price)),
+            _ if ask.has_limit() => Ok(self.bought_for(
+                ask.instrument,
+                amount.0,
+                self.margin(ask.instrument, ask.side, ask.price),
+            )),
             _ if ask.kind == OrderType::Stop || ask.tif == TimeInForce::AtTheClose => {
                 Err(RejectReason::UnsupportedOrder)
             }
             _ if self.phase(ask.instrument) != Phase::Continuous => Err(RejectReason::NotInThisPhase),
             _ => {
-                let lot = self.lot(ask.instrument);
-                Ok(self.offer(&self.order_of(c, ask), (1 << 40) / lot * lot, Some(amount.0)).qty / lot * lot)
+                let (lot, mut order) = (self.lot(ask.instrument), self.order_of(c, ask));
+                self.bound_market_order(&mut order);
+                Ok(self.offer(&order, (1 << 40) / lot * lot, Some(amount.0)).qty / lot * lot)
             }
         }
     }

@@ -24,6 +24,15 @@ pub struct Market {
     pub minimum_value: i128,
 }
 
+impl Market {
+    /// Whether the tick table suits a contract with this cap.
+    pub(super) fn fits(&self, cap: i64) -> bool {
+        self.ticks
+            .iter()
+            .all(|band| { band.from }.0 < cap && { band.tick }.0 < cap && cap % { band.tick }.0 == 0)
+    }
+}
+
 fn common_divisor(one: i64, other: i64) -> i64 {
     if other == 0 { one } else { common_divisor(other, one % other) }
 }
@@ -106,6 +115,16 @@ impl Model {
             }
         }
         let (terms, market) = changed(self).expect("it was checked");
+        if let Some(cap) = self.cap(id).filter(|_| self.rules >= 11) {
+            let is_open = |id: &u64| self.pending_reason(*id).is_none();
+            let is_in_use = !self.positions_in(id).is_empty()
+                || self.open_where(|o| o.ask.instrument == id).iter().any(is_open);
+            if market.ticks != before.ticks && !market.fits(cap) {
+                return Err(RejectReason::PriceTooLarge);
+            } else if is_in_use && !{ self.instruments[&id.0].terms.lot }.0.is_multiple_of({ terms.lot }.0) {
+                return Err(RejectReason::OffLot);
+            }
+        }
         self.instrument_mut(id).terms = terms;
         self.markets.insert(id.0, market);
         self.announce_bands(id, c.act);
@@ -153,7 +172,7 @@ impl Model {
             own < self.markets[&ask.instrument.0].minimum_value
                 && before.and_then(value).is_none_or(|before| own < before)
         };
-        if value(&ask).is_some_and(is_too_low) {
+        if value(&ask).is_some_and(is_too_low) && !(self.rules >= 11 && self.is_contract(ask.instrument)) {
             return Err(RejectReason::OrderValueLimit);
         }
         Ok(())

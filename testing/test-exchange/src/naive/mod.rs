@@ -22,6 +22,7 @@ mod operators;
 mod order;
 mod positions;
 mod prices;
+mod questions;
 mod quotes;
 mod sessions;
 mod slices;
@@ -215,6 +216,7 @@ pub struct Model {
     history: u64,
     rules_7: operators::Rules7,
     contracts: contracts::Contracts,
+    questions: questions::Questions,
 }
 
 impl Model {
@@ -301,6 +303,7 @@ impl Model {
             history: 0,
             rules_7: operators::Rules7::default(),
             contracts: contracts::Contracts::default(),
+            questions: questions::Questions::default(),
         }
     }
 
@@ -326,8 +329,11 @@ impl Model {
             self.instruments.clone().into_keys().for_each(|id| self.report_unfunded(InstrumentId(id)));
         }
         self.end_calls();
+        self.questions.epoch = frame.position().epoch.0.into();
+        self.start_contracts();
         self.expire_contracts();
         self.settle_due_slice(None);
+        self.pay_results();
         if self.rules >= 9 {
             self.free_holdings();
         }
@@ -403,7 +409,14 @@ impl Model {
                 self.end_contract(c).map(|()| self.announce_nothing(c.act))
             }
             Command::SettleContract(c) if self.rules >= 10 => {
-                self.settle_contract(c).map(|()| self.announce_nothing(c.act))
+                self.then_first_slice(|model| model.settle_contract(c)).map(|()| self.announce_nothing(c.act))
+            }
+            _ if command.since().0 == 11 && self.rules < 11 => Err(RejectReason::OutOfRange),
+            Command::StopResult(c) => self.stop_result(c).map(|()| self.announce_nothing(c.act)),
+            Command::Clarify(c) => self.clarify(c).map(|()| self.announce_nothing(c.act)),
+            Command::AddToDraft(c) => self.add_to_draft(c).map(|()| self.announce_nothing(c.act)),
+            Command::ExecuteDraft(c) => {
+                return self.execute_draft(c).unwrap_or_else(|(kind, reason)| self.refuse(kind, reason));
             }
             Command::SetMaxOrderAge(_)
             | Command::ListContract(_)
@@ -481,6 +494,9 @@ impl Model {
             Command::NameSession(c) => self.name_session(c),
             Command::Tick(_) | Command::EpochOpen(_) | Command::Snapshot(_) | Command::Quarantine(_) => {}
             Command::EpochStart(c) => {
+                if self.rules >= 11 && c.reserved[0] != 0 {
+                    self.questions.closed_at = Some(self.now);
+                }
                 self.begin_history();
                 self.announce(EpochStarted { sequencer: c.sequencer, adopted: c.adopted, reserved: [0; 5] });
             }

@@ -301,6 +301,7 @@ impl Model {
             return Err(RejectReason::ParticipantStopped);
         }
         self.check_participant(order.participant)?;
+        self.check_minimum_cost(&order, None)?;
         self.check_permission(&order, None)?;
         self.check_risk_limits(&order, None, at_once)?;
         let lacks_room = |currency: &u16| !self.has_room_for(order.account, *currency);

@@ -102,6 +102,10 @@ impl Model {
         Ok(())
     }
 
+    pub(super) fn general_customer_limits(&self) -> RiskLimits {
+        self.rules_7.limits.get(&InstrumentId::ALL.0).copied().unwrap_or_default()
+    }
+
     /// Rules 7 begin. No generated customer has half of a default share.
     pub(super) fn find_customers(&mut self) {
         let configured: BTreeSet<u32> = self.accounts.values().copied().collect();

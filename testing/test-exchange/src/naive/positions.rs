@@ -65,7 +65,10 @@ impl Model {
     /// The two checks that come before those of §2.
     pub(super) fn check_contract_terms(&self, ask: &Ask) -> Result<(), RejectReason> {
         use TimeInForce::{Day, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
-        let unsupported = [AttachmentKind::Amount, AttachmentKind::StopLoss, AttachmentKind::Trail];
+        let mut unsupported = vec![AttachmentKind::StopLoss, AttachmentKind::Trail];
+        unsupported.extend(
+            (self.rules < 11 || self.requested_reduce_only() == Some(true)).then_some(AttachmentKind::Amount),
+        );
         let has_unsupported = if ask.instrument.is_contract() {
             self.rules >= 10 && unsupported.iter().any(|kind| self.attached.get().get(*kind).is_some())
         } else {
@@ -87,8 +90,8 @@ impl Model {
         Ok(())
     }
 
-    /// Gives a market order in a contract its limit. Without one, it is funded at the price at which it can lose nothing.
-    pub(super) fn limit_market_order(&self, order: &mut Order) {
+    /// Tightens the limit of a market order in a contract.
+    pub(super) fn bound_market_order(&self, order: &mut Order) {
         let Some(cap) = self.cap(order.ask.instrument).filter(|_| !order.ask.has_limit()) else { return };
         let (known, side) = (&self.instruments[&order.ask.instrument.0], order.ask.side);
         let best = self.book(order.ask.instrument, side.opposite()).first().map(|other| other.limit);
@@ -99,6 +102,37 @@ impl Model {
                 Side::Sell => order.limit.max(centre - cap / 4),
             };
         }
+    }
+
+    /// Whether an order in a contract costs nothing under rules 11, because it only closes a position.
+    pub(super) fn only_closes(&self, order: &Order, old: Option<&Order>) -> bool {
+        let Ask { instrument, side, .. } = order.ask;
+        let others = self.orders.iter().filter(|o| {
+            (o.account, o.ask.instrument, o.ask.side) == (order.account, instrument, side)
+                && old.is_none_or(|old| old.id != o.id)
+        });
+        let open: i128 = others.chain([order]).map(|o| i128::from(o.leaves())).sum();
+        let closable = -sign(side) * i128::from(self.position(AccountId(order.account), instrument).size);
+        self.rules >= 11 && self.is_contract(instrument) && (order.is_reduce_only || open <= closable)
+    }
+
+    /// The minimum value of an order in a contract, under rules 11.
+    pub(super) fn check_minimum_cost(&self, order: &Order, old: Option<&Order>) -> Result<(), RejectReason> {
+        let id = order.ask.instrument;
+        if self.rules < 11 || !self.is_contract(id) || self.only_closes(order, old) {
+            return Ok(());
+        }
+        let cost = |order: &Order| self.value_and_cost(order, false).0;
+        let is_too_low =
+            cost(order) < self.markets[&id.0].minimum_value && old.is_none_or(|old| cost(order) < cost(old));
+        // A market order that meets no price has no cost at all.
+        if is_too_low && cost(order) != 0 { Err(RejectReason::OrderValueLimit) } else { Ok(()) }
+    }
+
+    /// Gives a market order in a contract its limit. Without one, it is funded at the price at which it can lose nothing.
+    pub(super) fn limit_market_order(&self, order: &mut Order) {
+        let Some(cap) = self.cap(order.ask.instrument).filter(|_| !order.ask.has_limit()) else { return };
+        self.bound_market_order(order);
         match self.offer(order, order.leaves(), None).last {
             0 => order.funded_at = if order.ask.side == Side::Buy { 0 } else { cap },
             last => (order.limit, order.funded_at) = (last, last),

@@ -157,6 +157,9 @@ impl Model {
 
     pub(super) fn set_reference(&mut self, c: &SetReference) -> Result<(), RejectReason> {
         let (price, last_trade) = ({ c.price }.0, self.last_trade);
+        if self.rules >= 11 && self.cap(c.instrument).is_some_and(|cap| price >= cap) {
+            return Err(RejectReason::PriceTooLarge);
+        }
         let known = self.instruments.get_mut(&{ c.instrument }.0).ok_or(RejectReason::UnknownInstrument)?;
         if !(1..=1 << 40).contains(&price) || price % { known.terms.tick }.0 != 0 {
             return Err(RejectReason::OutOfRange);

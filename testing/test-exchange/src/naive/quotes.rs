@@ -68,7 +68,10 @@ impl Model {
         let Quoting { groups, at_halt, on_disconnect, .. } = &mut self.quoting;
         at_halt.extend(attached.value().map(|PullAtHalt(pulls)| (c.session, pulls != 0)));
         on_disconnect.extend(attached.value().map(|PullOnDisconnect(pulls)| (c.session, pulls != 0)));
-        for id in named.iter().filter(|id| self.instruments.contains_key(&id.0) && !id.is_contract()) {
+        for id in named
+            .iter()
+            .filter(|id| self.instruments.contains_key(&id.0) && (self.rules >= 11 || !id.is_contract()))
+        {
             let Some(limit) = attached.value::<QuantityProtection>() else { break };
             let has_limit = { limit.qty }.0 + { limit.net_qty }.0 > 0;
             let is_wanted = |group: &Group| {
@@ -92,6 +95,12 @@ impl Model {
                 (group.fills, group.is_suspended) = (Vec::new(), false);
             }
         }
+    }
+
+    /// A contract was removed.
+    pub(super) fn forget_protection_in(&mut self, id: InstrumentId) {
+        self.quoting.groups.iter_mut().for_each(|group| _ = group.instruments.remove(&id));
+        self.quoting.groups.retain(|group| !group.instruments.is_empty());
     }
 
     /// The open quote that its reports show under this id.
@@ -218,7 +227,8 @@ impl Model {
             .filter(|side| is_valid && wanted(*side).1 > 0 && !staying.contains(side))
         {
             let terms = Terms::limit(instrument, side, entry.side(side).price, entry.side(side).qty);
-            let is_quotable = self.instruments.contains_key(&instrument.0) && !self.is_contract(instrument);
+            let is_quotable = self.instruments.contains_key(&instrument.0)
+                && (self.rules >= 11 || !self.is_contract(instrument));
             if is_quotable && !self.is_protected(c.session, instrument) {
                 self.enter_quote(
                     c,

@@ -144,7 +144,7 @@ impl Generator {
             (1, 7),
         ]);
         Some(match choice {
-            1 => self.listing(d),
+            1 => self.listing(false, d),
             2 => {
                 let at = d.weighed(&[
                     (4, 0),
@@ -181,8 +181,8 @@ impl Generator {
         })
     }
 
-    /// Mostly a valid listing.
-    fn listing(&mut self, d: &mut Draw) -> OwnedCommand {
+    /// Mostly a valid listing. Those that are `usual` fit into one event.
+    pub(super) fn listing(&mut self, is_usual: bool, d: &mut Draw) -> OwnedCommand {
         let (currency, price_decimals, quantity_decimals) =
             d.of(&[(1, 2, 0), (1, 2, 1), (1, 3, 1), (2, 2, 0), (2, 1, 1)]);
         let mut listing = ListContract {
@@ -197,6 +197,17 @@ impl Generator {
             expiry: Nanos(d.of(&[(self.now / 2_000 + 1) * 2_000, self.now + 5_000_000, self.now + DAY])),
             act: act(),
         };
+        if is_usual {
+            let expiry = Nanos(self.now + DAY);
+            listing = ListContract {
+                currency: CurrencyId(1),
+                price_decimals: 2,
+                quantity_decimals: 0,
+                cap: Price(2_000),
+                expiry,
+                ..listing
+            };
+        }
         let mut description = "Will it rain in Zürich?".as_bytes().to_vec();
         match d.below(60) {
             45 => listing.symbol = Symbol::default(),

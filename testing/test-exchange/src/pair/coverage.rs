@@ -2,6 +2,7 @@
 
 use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
 use exchange_messages::batch::{ActionKind, Operations};
+use exchange_messages::contracts::ContractState;
 use exchange_messages::event::{CancelReason, Liquidity, RejectReason};
 use exchange_messages::terms::Side;
 use exchange_messages::{CommandKind, EventKind, ExchangeFrame};
@@ -207,6 +208,13 @@ impl Coverage {
             _ if event.copy.is_some() => None,
             (OwnedEvent::InstrumentDefined(b), Some(_)) => {
                 add({ b.terms.instrument }.0 >> 16 > 1, "in a used slot")
+            }
+            (OwnedEvent::ContractChanged(b), Some(OwnedExtension::Announced(result))) => {
+                match b.contract.state {
+                    ContractState::Ended if result.payment_time().is_none() => add(true, "result held"),
+                    ContractState::Ended => add(true, &format!("result announced by {}", b.act.by)),
+                    state => add(true, &format!("void and {}", state.name())),
+                }
             }
             (OwnedEvent::ContractChanged(_), Some(_)) => add(true, "slice used up"),
             (OwnedEvent::ContractChanged(b), None) => {

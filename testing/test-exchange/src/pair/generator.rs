@@ -44,6 +44,8 @@ pub struct Generator {
     pub(super) further_sessions: Vec<SessionId>,
     /// While an operation of a batch is drawn: whose it is.
     pub(super) sender: Option<SessionId>,
+    /// `None` unless operators list events and use drafts.
+    pub(super) questions: Option<super::questions::QuestionPlan>,
     /// `None` unless operators list contracts.
     contracts: Option<ContractIds>,
 }
@@ -73,6 +75,7 @@ impl Generator {
             further_sessions: Vec::new(),
             sender: None,
             contracts: None,
+            questions: None,
         }
     }
 
@@ -90,6 +93,12 @@ impl Generator {
     /// afterwards walks through large tables. That is too slow for long runs.
     pub fn with_customers(self) -> Self {
         Self { creates_customers: true, ..self }
+    }
+
+    /// Operators also list events, let results wait, and use drafts. It needs contracts.
+    #[must_use]
+    pub fn with_questions(self) -> Self {
+        Self { questions: Some(Default::default()), ..self }
     }
 
     /// The same with contracts, which get most of the orders. They need free slots, as in [`super::WITH_CONTRACTS`]. Under
@@ -182,6 +191,7 @@ impl Generator {
 
     /// The next command. The clock of the log advances to its time.
     pub fn draw(&mut self, pair: &mut Pair, mut draw: Draw) -> Step {
+        let before = pair.venue.log.now;
         let pause = draw.weighed(&[(20, 0), (8, 1), (4, 5), (1, 40)]);
         let call_ends = pair.model.has_timed_call() && draw.one_in(8);
         pair.venue.log.now.0 += if call_ends { 700_000 } else { pause };
@@ -189,8 +199,14 @@ impl Generator {
             pair.venue.log.now.0 += contracts::time_jump(&pair.model, &mut draw.fork());
             self.contracts.iter_mut().for_each(|ids| ids.update(&pair.model));
         }
+        if let Some(plan) = &mut self.questions {
+            plan.move_clock(&mut pair.venue.log, before, &mut draw.fork());
+        }
         self.now = pair.venue.log.now.0 + 1;
-        let (source, incarnation, command) = self.next(&pair.model, &mut draw);
+        let (source, incarnation, mut command) = self.next(&pair.model, &mut draw);
+        if let (Some(plan), OwnedCommand::EpochStart(start)) = (&mut self.questions, &mut command) {
+            plan.begin_epoch(start, &mut pair.venue.log, &mut draw.fork());
+        }
         if command.encoded().kind() == exchange_messages::CommandKind::ResetTime as u8 {
             pair.venue.log.now.0 -= draw.of(&[30, 3_000, 2_000_000]).min(pair.venue.log.now.0 / 2);
         }
@@ -224,6 +240,11 @@ impl Generator {
     }
 
     fn command(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+        if self.questions.is_some()
+            && let Some(command) = self.about_questions(model, &mut d.fork())
+        {
+            return command;
+        }
         if self.has_contracts()
             && let Some(command) = self.about_contracts(model, &mut d.fork())
         {

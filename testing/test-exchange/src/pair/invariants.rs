@@ -59,6 +59,15 @@ impl Pair {
     fn check_pools(&self) -> Result<(), String> {
         let exchange = self.venue.replica.machine();
         for view in exchange.contracts() {
+            let outcomes = exchange.contracts().filter(|other| {
+                !view.question.event.is_empty() && other.question.event == view.question.event
+            });
+            let price = |other: exchange::ContractView<'_>| {
+                other.result.map_or(other.contract.final_price, |result| result.price).0
+            };
+            if outcomes.map(price).sum::<i64>() > { view.contract.cap }.0 {
+                return Err(format!("the final prices of the event {} exceed its cap", view.question.event));
+            }
             let (id, state) = (view.id, view.contract.state);
             let positions =
                 exchange.positions().filter(|(_, of, _)| *of == id).map(|(.., position)| position);
@@ -150,6 +159,8 @@ impl Pair {
             self.compare_instrument(id)?;
             let view = exchange.contract(id).map(|view| (view.contract, view.pool, view.description));
             same("contract", id, &view, &self.model.contract(id))?;
+            let question = exchange.contract(id).map(|view| (view.question, view.result));
+            same("question", id, &question, &Some(self.model.question(id)))?;
             let own = exchange.positions().filter(|(_, of, _)| *of == id);
             let mut positions: Vec<_> = own.map(|(account, _, position)| (account, position)).collect();
             positions.sort_by_key(|(account, _)| *account);

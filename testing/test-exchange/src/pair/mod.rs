@@ -13,6 +13,7 @@ mod ledger;
 mod markets;
 mod operators;
 mod owned_command;
+mod questions;
 mod rules_7;
 mod shrink;
 mod traders;

@@ -74,6 +74,7 @@ pub enum OwnedExtension {
     PositionShrank,
     /// Only for the slices of a settlement.
     EndOfSlice,
+    Announced(exchange_messages::contracts::Announcement),
 }
 
 impl OwnedExtension {
@@ -94,6 +95,7 @@ impl OwnedExtension {
                     })
                     .map(|EndOfSlice(_)| Self::EndOfSlice)
             })
+            .or_else(|| attached.value().map(Self::Announced))
     }
 }
 

@@ -42,7 +42,10 @@ impl Holders {
     /// second sells, and so on. Then it ends the contract.
     pub fn prepare(cluster: &LocalCluster, count: usize) -> anyhow::Result<Self> {
         ensure!(count.is_multiple_of(2), "the number of positions must be even: each trade opens two");
-        operate(cluster, &format!("contract list {SYMBOL} --currency USD --expiry 7d --description Rain?"))?;
+        operate(
+            cluster,
+            &format!("contract list {SYMBOL} --currency USD --expiry 7d --wait 0s --description Rain?"),
+        )?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let (sender, settlements) = mpsc::channel();
         let on_report = move |report| {

@@ -13,7 +13,12 @@ fn assert_has(text: &str, part: &str) {
 
 /// The words that list a contract. `changes` replace the usual options.
 fn listing<'a>(symbol: &'a str, changes: &[&'a str]) -> Vec<&'a str> {
-    let usual = [["--currency", "USD"], ["--expiry", "7d"], ["--description", "Will it rain in Zürich?"]];
+    let usual = [
+        ["--wait", "0s"],
+        ["--currency", "USD"],
+        ["--expiry", "7d"],
+        ["--description", "Will it rain in Zürich?"],
+    ];
     let kept = usual.into_iter().filter(|[flag, _]| !changes.contains(flag)).flatten();
     ["contract", "list", symbol].into_iter().chain(kept).chain(changes.iter().copied()).collect()
 }
@@ -47,6 +52,9 @@ fn one_operator_lists_and_ends_a_contract_and_two_settle_it_after_a_failover() {
         ["--tick", "0.0000001"],
         ["--lot", "-1"],
         ["--description", " "],
+        ["--wait", "31d"],
+        ["--start", "8d"],
+        ["--category", "two\nlines"],
         ["--taker-fee-ppm", "-1"],
     ] {
         assert_has(&ben.fails(&config, &listing("RAIN", &bad)), bad[0]);
@@ -54,7 +62,7 @@ fn one_operator_lists_and_ends_a_contract_and_two_settle_it_after_a_failover() {
     assert_has(&ben.fails(&config, &listing("AMZN", &[])), "the instrument AMZN has it");
     let listed = ben.succeeds(&config, &listing("RAIN", &[]));
     assert_has(&listed, "Done: list the contract RAIN, which pays up to 1.00 USD");
-    assert_has(&ben.fails(&config, &listing("RAIN", &[])), "SYMBOL is in use");
+    assert_has(&ben.fails(&config, &listing("RAIN", &[])), "the symbol is in use");
 
     // Fees need two operators. The longest description must fit into one instruction with both signatures.
     let (file, long) = (directory.path().join("listing"), "é".repeat(250));
@@ -69,7 +77,10 @@ fn one_operator_lists_and_ends_a_contract_and_two_settle_it_after_a_failover() {
     assert_has(&too_much, "the quantity exceeds the position");
     run(&running, "order sell RAIN 10 0.70 --reduce-only --session CLIENT1").unwrap();
     ben.succeeds(&config, &["halt", "RAIN"]);
-    assert_has(&run(&running, "order buy RAIN 1 0.50 --session CLIENT1").unwrap_err(), "halted or has ended");
+    assert_has(
+        &run(&running, "order buy RAIN 1 0.50 --session CLIENT1").unwrap_err(),
+        "the contract is halted",
+    );
     ben.succeeds(&config, &["phase", "continuous", "RAIN"]);
     assert_has(&ben.succeeds(&config, &["cancel", "--symbol", "RAIN"]), "orders of RAIN: 1 cancelled");
     wait::until("the loggers have the trade", || {
@@ -141,5 +152,55 @@ fn one_operator_lists_and_ends_a_contract_and_two_settle_it_after_a_failover() {
             expected
         );
     }
+    running.stop();
+}
+
+#[test]
+fn files_of_questions_and_results_take_one_approval_and_execute_whole_or_not_at_all() {
+    let directory = tempfile::tempdir().unwrap();
+    let [anna, ben] =
+        ["anna", "ben"].map(|name| Operator::new(name, "[\"market\", \"money\"]", directory.path()));
+    let more = format!("{}\n{}\n[operators]\ntwo = [\"money\"]\n", anna.entry, ben.entry);
+    let running = Cluster::start(&LocalPlan { more, ..LocalPlan::of(launcher::Shape::Development) });
+    let config = running.cluster.configuration().path.clone();
+    let file = |name: &str, text: &str| {
+        let path = directory.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    let states = || {
+        let shown: Value =
+            serde_json::from_str(&running.cluster.console(&["contract", "show", "--json"]).unwrap()).unwrap();
+        shown["contracts"].as_array().unwrap().iter().map(|it| it["state"].clone()).collect::<Value>()
+    };
+    let list = |file| ["contract", "list", "--currency", "USD", "--expiry", "7d", "--file", file];
+    let wrong = file("wrong.csv", "symbol,description,expiry\nA,Rain?,\nB,Snow?,soon\n");
+    assert_has(&anna.fails(&config, &list(&wrong)), "line 3: expiry");
+    let twice = file("twice.csv", "symbol,description\nA,Rain?\nA,Snow?\n");
+    assert_has(&anna.fails(&config, &list(&twice)), "A: the symbol is in use");
+    // As a spreadsheet saves it.
+    let questions = file(
+        "good.csv",
+        "\u{feff}Symbol,Description,Rules\r\nA,\"Rain, or hail?\",\"Two\r\nlines\"\r\nB,Snow?,\r\n,,\r\n",
+    );
+    anna.succeeds(&config, &list(&questions));
+
+    anna.succeeds(&config, &["contract", "end", "A"]);
+    let results = file("results.csv", "symbol,price\nA,1\nB,0\n");
+    let proposed = |name: &str| {
+        let proposal = directory.path().join(name).to_str().unwrap().to_owned();
+        anna.succeeds(&config, &["contract", "settle", "--file", &results, "--hand-over", &proposal]);
+        proposal
+    };
+    assert_has(&anna.fails(&config, &["contract", "settle", "--file", &results]), "second operator");
+    assert_has(&ben.fails(&config, &["approve", &proposed("early")]), "B: the contract still trades");
+    anna.succeeds(&config, &["contract", "end", "B"]);
+    wait::until("both have ended", || states() == json!(["ended", "ended"]));
+    let approved = ben.succeeds(&config, &["approve", &proposed("in time")]);
+    for part in ["A: Rain, or hail?", "settle B at 0.00", "It pays after 3600 s"] {
+        assert_has(&approved, part);
+    }
+    ben.succeeds(&config, &["contract", "stop", "B"]);
+    wait::until("one result waits", || states() == json!(["announced", "ended"]));
     running.stop();
 }

@@ -12,12 +12,13 @@ use test_support::ports::free_address;
 use test_support::skip::{has, needs};
 use test_support::wait;
 
-const PAGES: [&str; 7] = [
+const PAGES: [&str; 8] = [
     "docs/start/trade.md",
     "docs/start/move-money.md",
     "docs/start/predict.md",
     "docs/start/take-a-payment.md",
     "docs/guides/administration.md",
+    "docs/guides/election.md",
     "docs/guides/bot.md",
     "docs/guides/fix-client.md",
 ];

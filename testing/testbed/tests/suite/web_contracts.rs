@@ -12,7 +12,7 @@ const QUESTION: &str = "Will it rain in <b>Zürich</b>?";
 fn listing() -> Value {
     json!({
         "symbol": RAIN, "description": QUESTION, "currency": "USD", "cap": "1", "tick": "0.01",
-        "expiryTime": "2200-01-01T00:00:00Z", "feeTiers": [{ "makerFee": "0", "takerFee": "0.01" }],
+        "waitSeconds": 0, "expiryTime": "2200-01-01T00:00:00Z", "feeTiers": [{ "makerFee": "0", "takerFee": "0.01" }],
     })
 }
 
@@ -165,7 +165,8 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
         |query: &str| yes.get(&format!("/v1/marketdata/instruments?{query}")).body["instruments"].clone();
     assert_eq!(
         instruments("search=RAIN+IN")[0]["contract"],
-        json!({ "description": QUESTION, "cap": "1.00", "expiryTime": 7_000_000_000_000_u64, "state": "trading", "finalPrice": null, "pool": "0.000000" })
+        json!({ "description": QUESTION, "cap": "1.00", "expiryTime": 7_000_000_000_000_u64, "state": "trading", "finalPrice": null, "pool": "0.000000",
+            "waitSeconds": 0, "openInterest": "0", "volume": "0" })
     );
     let start = next_positions(&mut subscribe(&yes, &Value::Null));
     assert_eq!(start["positions"], json!([]));
@@ -228,6 +229,20 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
         fields(&instruments("symbol=RAIN")[0]["contract"], ["state", "finalPrice"]),
         json!(["removed", "1.00"])
     );
+    let closed = |customer: &HttpClient| {
+        let all = customer.get("/v1/position/closed").body;
+        list(&all, "positions")
+            .iter()
+            .map(|it| fields(it, ["closedBy", "side", "quantity", "cost", "payment", "result"]))
+            .collect::<Value>()
+    };
+    assert_eq!(
+        closed(&no),
+        json!([
+            ["settlement", "no", "30", "12.000000", "0.000000", "-12.000000"],
+            ["trade", "no", "70", "28.000000", "21.000000", "-7.000000"]
+        ])
+    );
     let old = yes.get(&cancelled).body;
     assert_eq!(fields(&old, ["symbol", "reduceOnly", "status"]), json!([RAIN, true, "cancelled"]));
     assert!(old["cancelText"].as_str().unwrap().contains("position"));
@@ -255,5 +270,94 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
         fields(&period, ["debits", "credits", "closing"]),
         json!(["100.000000", "100.000000", "0.000000"])
     );
+    venue.0.stop();
+}
+
+#[test]
+fn an_event_with_200_outcomes_and_long_rules_is_listed_and_settled_through_a_failover() {
+    let directory = tempfile::tempdir().unwrap();
+    let operators = ["anna", "ben"]
+        .map(|name| Operator::new(name, r#"["market", "money", "members", "nodes"]"#, directory.path()));
+    let entries = operators.each_ref().map(|operator| operator.entry.as_str()).join("\n");
+    let mut venue = Venue::start(&format!("{entries}\n[operators]\ntwo = [\"money\"]\n"));
+    let desk = Desk(operators.each_ref().map(|operator| venue.operator(1, &operator.token())));
+    assert_eq!(desk.approved("trust", json!({})).status, 200);
+    let [yes, no] = ["yes", "no"].map(|account| desk.customer(&venue, account));
+    let rules = "Le résultat officiel décide.\n".repeat(200);
+    let outcomes: Vec<_> = (0..200)
+        .map(|nth| json!({ "symbol": format!("C{nth}"), "description": format!("Candidate {nth}") }))
+        .collect();
+    let own = json!({ "event": "VOTE", "title": "Élection: who wins?", "outcomes": outcomes, "rules": rules, "category": "Politics" });
+    let mut event = with(with(listing(), &own), &json!({ "waitSeconds": 3_600, "positionLimit": "50" }));
+    event.as_object_mut().unwrap().retain(|field, _| !["symbol", "description"].contains(&&field[..]));
+    for (field, value) in [
+        ("title", json!(" ")),
+        ("rules", json!("x".repeat(7_001))),
+        ("outcomes", json!([])),
+        ("startTime", json!("2300-01-01")),
+    ] {
+        assert_eq!(
+            rejected_field(&instruct(
+                &desk.0[0],
+                "contracts/events",
+                with(event.clone(), &json!({ field: value }))
+            )),
+            field
+        );
+    }
+
+    // Fees need an approval. The draft waits in the log, through a failover and a web node's restart.
+    let waiting = instruct(&desk.0[0], "contracts/events", event);
+    let nodes =
+        ["sequencer-1", "web-1"].map(|name| venue.0.cluster.configuration().node(name).unwrap().clone());
+    venue.0.cluster.kill(&nodes[0].name).unwrap();
+    venue.0.cluster.stop_node(&nodes[1].name).unwrap();
+    nodes.iter().for_each(|node| venue.0.cluster.start_node(node).unwrap());
+    venue.customer(1, yes.token.as_ref().unwrap());
+    let shown = desk.0[1].get("/admin/v1/approvals").body.to_string();
+    assert!(shown.contains("Candidate 199") && shown.contains("officiel"), "the approver sees all of it");
+    assert_eq!(desk.approve(&waiting).status, 200);
+
+    let instruments =
+        |query: &str| yes.get(&format!("/v1/marketdata/instruments?{query}")).body["instruments"].clone();
+    let symbols = |query| {
+        instruments(query).as_array().unwrap().iter().map(|it| it["symbol"].clone()).collect::<Value>()
+    };
+    desk.done("contracts/clarify", json!({ "event": "VOTE", "text": "A recount counts." }));
+    let last = &instruments("symbol=C199")[0]["contract"];
+    assert_eq!(
+        fields(last, ["eventTitle", "rules", "category"]),
+        json!(["Élection: who wins?", rules.trim(), "Politics"])
+    );
+    assert_eq!(last["clarifications"][0]["text"], "A recount counts.");
+    assert_eq!(symbols("search=177+ELECTION&category=Politics"), json!(["C177"]));
+    assert_eq!(post(&yes, "/v1/order", &order("C7", "buy", "51", "0.60")).text("code"), "positionLimit");
+    place(&yes, &order("C7", "buy", "10", "0.60"));
+    place(&no, &order("C7", "sell", "10", "0.60"));
+    assert_eq!(symbols("event=VOTE&sort=volume&limit=2"), json!(["C7", "C0"]));
+    assert_eq!(instruments("symbol=C7")[0]["contract"]["openInterest"], "10");
+    let held = desk.0[0].get("/admin/v1/contracts/positions?symbol=C7&limit=1").body;
+    let rest = desk.0[0]
+        .get(&format!("/admin/v1/contracts/positions?symbol=C7&after={}", held["next"].as_str().unwrap()))
+        .body;
+    assert_eq!(
+        [held, rest].map(|page| fields(&page["positions"][0], ["account", "quantity"])),
+        [json!(["yes", "10"]), json!(["no", "-10"])]
+    );
+
+    desk.done("contracts/end", json!({ "event": "VOTE" }));
+    let too_little = json!({ "event": "VOTE", "prices": [{ "symbol": "C7", "price": "0.5" }] });
+    assert_eq!(rejected_field(&instruct(&desk.0[0], "contracts/settle", too_little)), "prices");
+    assert_eq!(desk.approved("contracts/settle", json!({ "event": "VOTE", "winner": "C7" })).status, 200);
+    let announced = &instruments("symbol=C7")[0]["contract"];
+    assert_eq!(
+        json!([announced["state"], announced["result"]["price"], announced["finalPrice"]]),
+        json!(["announced", "1.00", null])
+    );
+    assert!(announced["result"]["paymentTime"].is_u64());
+    desk.done("contracts/halt", json!({ "symbol": "C8" }));
+    assert!(instruments("symbol=C7")[0]["contract"]["result"]["paymentTime"].is_null());
+    desk.done("contracts/stop", json!({ "symbol": "C9" }));
+    assert_eq!(symbols("state=announced"), json!([]));
     venue.0.stop();
 }

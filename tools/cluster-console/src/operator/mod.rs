@@ -85,6 +85,12 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// The same operator, for an instruction that is sent at once.
+    #[must_use]
+    pub fn without_hand_over(&self) -> Self {
+        Self { hand_over: None, ..self.clone() }
+    }
+
     /// The operator's name and reason, as recorded in a command.
     pub fn act(&self) -> OperatorAction {
         OperatorAction { by: self.by, why: self.why }

@@ -8,7 +8,8 @@ import { send as sendSigned, type Unsigned } from './signing';
 
 /** A request that changes something comes back to be signed. Only that first answer has its secret. */
 export async function admin<T>(method: string, path: string, body?: object): Promise<T> {
-  const answer = await request<T & { unsigned?: Unsigned; secret?: string }>(method, `/admin/v1/${path}`, body);
+  const answer = await request<T & { unsigned?: Unsigned; unsignedParts?: Unsigned[]; secret?: string }>(method, `/admin/v1/${path}`, body);
+  for (const part of answer.unsignedParts ?? []) await sendSigned(part);
   return answer.unsigned ? { secret: answer.secret, ...(await sendSigned<T>(answer.unsigned)) } : answer;
 }
 

@@ -2,7 +2,7 @@
 
 import type { Instrument } from '../api';
 import type { InstrumentPage } from '../catalog';
-import { finalText, isQuestion, stateBadge } from '../contracts';
+import { finalText, fullQuestion, isQuestion, stateBadge } from '../contracts';
 import { make } from '../dom';
 import type { Field } from '../form';
 import { dateTime, decimal, exactMoney, price } from '../format';
@@ -23,6 +23,7 @@ const listing = (codes: string[]): Field[] => [
   { name: 'tick', label: 'Tick', kind: 'decimal', value: '0.01' },
   { ...LOT, value: '1' },
   EXPIRY,
+  { name: 'waitSeconds', label: 'Seconds from result to payment', kind: 'integer', value: '3600', hint: 'Until then, a wrong result can be stopped.' },
   FEES,
 ];
 
@@ -31,9 +32,11 @@ function buttons(instrument: Instrument) {
   const body = { symbol };
   if (contract?.state === 'ended') {
     const hint = isQuestion(instrument) ? '1 for Yes, 0 for No, or a price between them if there is no answer.' : `From 0 to ${decimal(contract.cap)}.`;
+    const when = contract.waitSeconds ? `All positions are paid after ${contract.waitSeconds} seconds, unless the result is stopped.` : 'All positions are paid, which cannot be undone.';
     const fields: Field[] = [{ name: 'price', label: 'Final price', kind: 'decimal', hint }];
-    return [action('Settle', symbol, { path: 'contracts/settle', body, fields, about: `${contract.description} All positions are paid, which cannot be undone.`, isDangerous: true })];
+    return [action('Settle', symbol, { path: 'contracts/settle', body, fields, about: `${fullQuestion(contract)} ${when}`, isDangerous: true })];
   }
+  if (contract?.state === 'announced') return [action('Stop result', symbol, { path: 'contracts/stop', body, about: 'Nothing is paid until a result is announced again.' })];
   if (contract?.state !== 'trading') return [];
   return [
     ...haltButtons(symbol, phase),
@@ -47,7 +50,7 @@ function row(instrument: Instrument) {
   if (!contract) return [];
   return [
     symbol,
-    contract.description,
+    fullQuestion(contract),
     contract.state === 'trading' && phase === 'halted' ? phaseBadge(phase) : stateBadge(contract.state),
     dateTime(contract.expiryTime),
     finalText(instrument) ?? (lastPrice ? price(lastPrice, instrument) : '–'),

@@ -37,14 +37,16 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
         book
     });
     let books: Vec<Value> = books.collect();
-    json!({
+    let mut document = json!({
         "epoch": at.epoch.0,
         "sequence": at.seq.0,
         "chain": format!("{:016x}", at.chain.0),
         "stamped": moment(replica.stream_state().timestamp()),
-        "books": books,
-        "accounts": accounts(exchange, |_| true),
-    })
+    });
+    // `json!` would copy them, and they can take hundreds of megabytes.
+    document["books"] = books.into();
+    document["accounts"] = accounts(exchange, |_| true).into();
+    document
 }
 
 /// The cash balances and positions of the accounts that `is_wanted` selects. Accounts that never had either
@@ -74,9 +76,13 @@ pub(super) fn accounts(exchange: &Exchange, is_wanted: impl Fn(AccountId) -> boo
         }
         accounts.entry(account.0).or_default()[1].insert({ known.terms.symbol }.to_string(), shares);
     }
-    let accounts = accounts.into_iter().map(
-        |(account, [money, positions])| json!({ "account": account, "money": money, "positions": positions }),
-    );
+    let accounts = accounts.into_iter().map(|(account, [money, positions])| {
+        Value::from_iter([
+            ("account", Value::from(account)),
+            ("money", money.into()),
+            ("positions", positions.into()),
+        ])
+    });
     accounts.collect()
 }
 
@@ -122,7 +128,9 @@ fn words(name: &str) -> String {
 /// Formats the document as text.
 #[must_use]
 pub fn to_text(document: &Value) -> String {
-    let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
+    fn list(value: &Value) -> &[Value] {
+        value.as_array().map_or(&[], Vec::as_slice)
+    }
     let mut text = format!(
         "after frame {} of epoch {} (chain {}), stamped {}\n",
         document["sequence"],
@@ -153,7 +161,7 @@ pub fn to_text(document: &Value) -> String {
             let cell = |side: &[Value], key: &str| {
                 side.get(at).map_or_else(String::new, |level| unquoted(&level[key]))
             };
-            let (bid, offer) = (|key| cell(&bids, key), |key| cell(&offers, key));
+            let (bid, offer) = (|key| cell(bids, key), |key| cell(offers, key));
             let line = format!(
                 "{:>8}{:>14}{:>16} | {:<16}{:<14}{}",
                 bid("orders"),
@@ -168,7 +176,7 @@ pub fn to_text(document: &Value) -> String {
     }
     for account in list(&document["accounts"]) {
         let _ = writeln!(text, "\naccount {}", account["account"]);
-        text += &balances_text(&account);
+        text += &balances_text(account);
     }
     text
 }

@@ -415,10 +415,20 @@ impl LogView<u8> {
     /// The node lacks the bytes, or the file cannot be read.
     pub(crate) fn value_at<T: zerocopy::FromBytes>(&self, offset: u64) -> io::Result<T> {
         let len = size_of::<T>() as u64;
-        self.records_read.fetch_add(RECORDS_PER_ACCESS, Ordering::Relaxed);
         let bytes = match &self.file {
             Some(file) if offset >= self.first && offset + len <= self.written => {
-                file.read(offset..offset + len)?
+                // Linked records often lie in the same block, and each read verifies a whole one.
+                let mut last_read = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+                if offset < last_read.0 || offset + len > last_read.0 + last_read.1.len() as u64 {
+                    self.records_read.fetch_add(RECORDS_PER_ACCESS, Ordering::Relaxed);
+                    let first = (offset / BLOCK_LEN * BLOCK_LEN).max(self.first);
+                    *last_read = (
+                        first,
+                        file.read(first..(offset + len).next_multiple_of(BLOCK_LEN).min(self.written))?,
+                    );
+                }
+                self.records_read.fetch_add(1, Ordering::Relaxed);
+                last_read.1[(offset - last_read.0) as usize..][..len as usize].to_vec()
             }
             _ => self.range(offset, len)?,
         };

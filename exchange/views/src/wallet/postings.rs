@@ -4,6 +4,7 @@
 //! posting of the same balance, so one account's history can be read without scanning the others. Each also
 //! stores the resulting balance, so a past balance needs no summing.
 
+use super::accounts::CHECKPOINT_INTERVAL;
 use super::accounts::{Funds, PostingChain};
 use super::details::DetailsRange;
 use crate::history::{LogView, MAX_SEARCHED, Page, RECORDS_PER_READ, Record, RemovedHistory};
@@ -284,6 +285,48 @@ impl AccountPast {
             next = posting.previous;
         }
         Ok(None)
+    }
+
+    /// Like [`search_postings`], but reads only the postings in these chains, which may be those of several accounts.
+    ///
+    /// # Errors
+    /// The node lacks some of the postings, or a file cannot be read.
+    pub fn search(
+        &self,
+        after: Outbound,
+        period: &Range<Nanos>,
+        limit: usize,
+        matches: &dyn Fn(&Posting) -> bool,
+    ) -> io::Result<PostingPage> {
+        let first = first_searched(&self.log, after, period)?;
+        self.log.check_kept(first)?;
+        // Chains link backwards, so each is read from a checkpoint at least a page ahead. `found` has every posting
+        // before the position `complete_before`.
+        let (mut found, mut complete_before) = (Vec::new(), Outbound(u64::MAX));
+        for chain in &self.chains {
+            let ahead = chain.checkpoints.partition_point(|number| *number < first)
+                + limit.div_ceil(CHECKPOINT_INTERVAL as usize);
+            let mut next = chain.checkpoints.get(ahead).map_or(chain.last, |number| number + 1);
+            if next < chain.last {
+                complete_before = complete_before.min(self.log.require(next - 1)?.event);
+            }
+            while next > first {
+                let posting = self.log.require(next - 1)?;
+                found.push((next, posting));
+                next = posting.previous;
+            }
+        }
+        found.sort_unstable_by_key(|(number, _)| *number);
+        let mut page = PostingPage { postings: Vec::new(), last: after, has_more: false };
+        for (_, posting) in found.into_iter().take_while(|(_, posting)| posting.at() < period.end) {
+            let is_full = page.postings.len() >= limit && posting.position() != page.last;
+            if is_full || posting.position() >= complete_before {
+                return Ok(PostingPage { has_more: true, ..page });
+            }
+            page.postings.extend(matches(&posting).then_some(posting));
+            page.last = posting.position();
+        }
+        Ok(page)
     }
 
     /// A page of the account's postings, newest first, from the point defined by `is_behind` back to `start`.

@@ -21,6 +21,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use exchange_control::period_report::Basis;
 use exchange_messages::{AccountId, ParticipantId};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use views::ExchangeState;
@@ -408,7 +409,7 @@ pub(in crate::api) async fn postings(
     }
     let read_in = read_history(&mut fields)?;
     fields.finish()?;
-    let (statement, index, accounts, position, history) = {
+    let (statement, index, (accounts, past), position, history) = {
         let wanted = Wanted { accounts: &names, resumed: Some((after.0, read_in)), ..freshness.into() };
         let state = app.read(trader, wanted).await?;
         let owner = owner_of(&state, trader);
@@ -418,10 +419,20 @@ pub(in crate::api) async fn postings(
             .map(|name| own_account(&state, trader, name))
             .collect::<Result<Vec<_>, _>>()?;
         let index = reference.and_then(|reference| state.wallet.search_reference(owner, reference));
+        // Only the postings of named accounts are chained.
+        let are_named =
+            !accounts.is_empty() && accounts.iter().all(|account| state.ledger.owner_of(*account).is_none());
+        let past = are_named.then(|| AccountPast {
+            log: state.history.log(LogKey::Postings(owner)),
+            chains: BTreeSet::from_iter(&accounts)
+                .into_iter()
+                .flat_map(|account| state.wallet.accounts.chains(*account))
+                .collect(),
+        });
         (
             Statement::of(&state.history, owner, has_all),
             index,
-            accounts,
+            (accounts, past),
             state.place.outbound,
             history_of(&state),
         )
@@ -434,12 +445,17 @@ pub(in crate::api) async fn postings(
                 && reference.is_none_or(|reference| posting.reference == reference)
                 && is_of_account(posting.account)
         };
-        let found = match index {
-            Some(index) => index.page(&statement.postings, after, &period, limit, &matches)?.into(),
-            None => statement
+        let found = match (index, &past) {
+            (Some(index), _) => index.page(&statement.postings, after, &period, limit, &matches)?.into(),
+            (None, Some(past)) => past.search(after, &period, limit, &matches)?.into(),
+            (None, None) => statement
                 .search(after, &period, limit, &matches, &|movement| is_of_account(movement.account))?,
         };
-        charge_search(&app, trader, statement.records_read());
+        charge_search(
+            &app,
+            trader,
+            statement.records_read() + past.map_or(0, |past| past.log.records_read()),
+        );
         let next = found.has_more.then(|| found.last.to_string());
         Ok(Postings { postings: entry_views(&app, &found)?, next, history, moved_to: None })
     });

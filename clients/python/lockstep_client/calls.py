@@ -65,25 +65,25 @@ class Calls(Transport):
         """Lists candles, of any day."""
         return cast("Candles", self._call("listCandles", "GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit}))
 
-    def list_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Listings:
+    def list_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, include_removed: bool | None = None, kind: Literal["spot", "contract"] | None = None, state: Literal["trading", "ended", "announced", "settling", "settled", "removed"] | None = None, event: str | None = None, category: str | None = None, search: str | None = None, sort: Literal["volume", "expiry"] | None = None, limit: int | None = None, after: str | None = None) -> Listings:
         """Lists the instruments."""
-        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}))
+        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "includeRemoved": include_removed, "kind": kind, "state": state, "event": event, "category": category, "search": search, "sort": sort, "limit": limit, "after": after}))
 
-    def iter_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Listing]:
+    def iter_instruments(self, *, symbol: str | None = None, include_delisted: bool | None = None, include_removed: bool | None = None, kind: Literal["spot", "contract"] | None = None, state: Literal["trading", "ended", "announced", "settling", "settled", "removed"] | None = None, event: str | None = None, category: str | None = None, search: str | None = None, sort: Literal["volume", "expiry"] | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Listing]:
         """Yields the records of all pages of `list_instruments`. `limit` is the size of a page."""
-        return self._records("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}, "instruments")
+        return self._records("listInstruments", "GET", "/v1/marketdata/instruments", {"symbol": symbol, "includeDelisted": include_delisted, "includeRemoved": include_removed, "kind": kind, "state": state, "event": event, "category": category, "search": search, "sort": sort, "limit": limit, "after": after}, "instruments")
 
     def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
         """Shows an order book, aggregated by price level."""
         return cast("Book", self._call("getBook", "GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth}))
 
-    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Tickers:
+    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, include_removed: bool | None = None, kind: Literal["spot", "contract"] | None = None, state: Literal["trading", "ended", "announced", "settling", "settled", "removed"] | None = None, event: str | None = None, category: str | None = None, search: str | None = None, sort: Literal["volume", "expiry"] | None = None, limit: int | None = None, after: str | None = None) -> Tickers:
         """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
-        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}))
+        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "includeRemoved": include_removed, "kind": kind, "state": state, "event": event, "category": category, "search": search, "sort": sort, "limit": limit, "after": after}))
 
-    def iter_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, kind: InstrumentKind | None = None, state: ContractState | None = None, search: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Ticker]:
+    def iter_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None, include_removed: bool | None = None, kind: Literal["spot", "contract"] | None = None, state: Literal["trading", "ended", "announced", "settling", "settled", "removed"] | None = None, event: str | None = None, category: str | None = None, search: str | None = None, sort: Literal["volume", "expiry"] | None = None, limit: int | None = None, after: str | None = None) -> Iterator[Ticker]:
         """Yields the records of all pages of `list_tickers`. `limit` is the size of a page."""
-        return self._records("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "kind": kind, "state": state, "search": search, "limit": limit, "after": after}, "tickers")
+        return self._records("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted, "includeRemoved": include_removed, "kind": kind, "state": state, "event": event, "category": category, "search": search, "sort": sort, "limit": limit, "after": after}, "tickers")
 
     def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
         """Lists trades, of any day."""
@@ -185,6 +185,14 @@ class Calls(Transport):
         """Yields the records of all pages of `list_positions`. `limit` is the size of a page."""
         return self._records("listPositions", "GET", "/v1/position", {"symbol": symbol, "account": account, "limit": limit, "after": after}, "positions")
 
+    def list_closed_positions(self, *, symbol: str | None = None, limit: int | None = None, before: str | None = None) -> ClosedPositions:
+        """Lists what settlements and fills have closed of positions in contracts, with its cost, payment and result."""
+        return cast("ClosedPositions", self._call("listClosedPositions", "GET", "/v1/position/closed", {"symbol": symbol, "limit": limit, "before": before}))
+
+    def iter_closed_positions(self, *, symbol: str | None = None, limit: int | None = None, before: str | None = None) -> Iterator[ClosedPosition]:
+        """Yields the records of all pages of `list_closed_positions`. `limit` is the size of a page."""
+        return self._records("listClosedPositions", "GET", "/v1/position/closed", {"symbol": symbol, "limit": limit, "before": before}, "positions")
+
     def get_time(self) -> ServerTime:
         """Gives the server's time."""
         return cast("ServerTime", self._call("getTime", "GET", "/v1/time"))
@@ -261,13 +269,13 @@ class Calls(Transport):
         """Looks up many ids and accounts before an import. It changes nothing, but needs the scope `transfer`."""
         return cast("ImportCheck", self._call("checkImport", "POST", "/v1/wallet/import_check", {"min_seq": min_seq, "consistent": consistent}, body=body))
 
-    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
+    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
-        return cast("Postings", self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
+        return cast("Postings", self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
 
-    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Iterator[PostingView]:
+    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Iterator[PostingView]:
         """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
-        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
+        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
 
     def get_wallet_sums(self, *, prefix: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletSums:
         """Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "cap", "change", "changePercent", "close", "cost", "credits", "debits", "displayQuantity", "entryPrice", "fee", "filledQuantity", "finalPrice", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "markPrice", "matchedQuantity", "maxPayout", "max_balance", "min_balance", "minimumValue", "open", "paid", "payout", "pool", "price", "proceeds", "quantity", "realized", "remainingQuantity", "required", "stopLossLimit", "stopLossPrice", "stopPrice", "takerFee", "tick", "unrealized", "value", "volume", "withheld"])
+DECIMAL_FIELDS = frozenset(["amount", "ask", "asks", "available", "averagePrice", "balance", "bid", "bids", "cap", "change", "changePercent", "close", "cost", "credits", "debits", "displayQuantity", "entryPrice", "fee", "filledQuantity", "finalPrice", "from", "high", "highestPrice", "imbalanceQuantity", "last", "lastPrice", "lot", "low", "lowestPrice", "makerFee", "markPrice", "matchedQuantity", "maxPayout", "max_balance", "min_balance", "minimumValue", "open", "openInterest", "paid", "payment", "payout", "pool", "price", "proceeds", "quantity", "realized", "remainingQuantity", "required", "result", "stopLossLimit", "stopLossPrice", "stopPrice", "takerFee", "tick", "unrealized", "value", "volume", "withheld"])
 
 
 class Account(TypedDict):
@@ -131,6 +131,13 @@ class BatchResults(TypedDict):
     firstAttemptDay: NotRequired[str]  #: The client adds this if an outcome is unknown. Pass it to your own retry or lookup.
 
 
+class BatchedWebhook(TypedDict):
+    """One message of a batch."""
+
+    id: str  #: The `webhook-id` that the message would have alone. It is the same at every web node, so deduplicate by it.
+    message: Webhook  #: The body that the message would have alone.
+
+
 class Book(TypedDict):
     """An order book, aggregated by price level."""
 
@@ -247,6 +254,42 @@ class ChangeOf(TypedDict):
     trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. A change that omits it keeps it.
 
 
+class Clarification(TypedDict):
+    """An addition to the rules of a contract."""
+
+    text: str  #: Its text.
+    time: int  #: When it was added, in Unix milliseconds.
+
+
+ClosedBy: TypeAlias = 'Literal["trade", "settlement", "void"]'
+
+
+class ClosedPosition(TypedDict):
+    """A position, or a part of one, that a fill or a settlement has closed. The amounts of money exclude fees."""
+
+    account: str  #: The account's name or number.
+    closedBy: ClosedBy  #: What has closed it.
+    cost: Decimal  #: What was paid for this quantity.
+    currency: str  #: The currency of the amounts.
+    id: str  #: Its number in this list.
+    outcome: NotRequired[str | None]  #: The name of the outcome, if the contract belongs to an event.
+    payment: Decimal  #: What was received for it.
+    price: Decimal  #: The price of the fill, or the final price. It is the price of Yes.
+    quantity: Decimal  #: The closed quantity.
+    question: str  #: The question: the title of the event, or else the contract's description.
+    result: Decimal  #: `payment` less `cost`, which is negative for a loss.
+    side: PositionSide  #: The side that was held.
+    symbol: str  #: The contract's symbol.
+    time: int  #: When it was closed, in Unix milliseconds.
+
+
+class ClosedPositions(TypedDict):
+    """A page of closed positions."""
+
+    next: NotRequired[str | None]  #: The next page's cursor: pass it as `before`. Null on the last page.
+    positions: list[ClosedPosition]  #: The newest first.
+
+
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "orderTooOld", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 
 
@@ -254,11 +297,22 @@ class ContractInfo(TypedDict):
     """The terms and state of a contract, which anyone may sell first and which ends in a payment between 0 and its cap."""
 
     cap: Decimal  #: The highest final price. Orders have prices below it.
-    description: str  #: What the contract pays for, as plain text.
+    category: NotRequired[str | None]  #: Its category in the catalogue.
+    clarifications: NotRequired[list[Clarification] | None]  #: The additions to the rules, the oldest first. Only if the instrument was asked for by its symbol.
+    description: str  #: The question, or the name of an event's outcome, as plain text.
+    event: NotRequired[str | None]  #: The event of which it is an outcome. At most one outcome of an event wins.
+    eventTitle: NotRequired[str | None]  #: The question of that event.
     expiryTime: int  #: When trading stops or has stopped, in Unix milliseconds.
-    finalPrice: NotRequired[Decimal | None]  #: The price at which positions are paid. Null until an operator has named it.
+    finalPrice: NotRequired[Decimal | None]  #: The price at which positions are paid. Null until the payments begin.
+    openInterest: Decimal  #: The quantity of all long positions, which equals that of all short ones. It is 0 once the payments begin.
     pool: Decimal  #: The money that the open positions have paid in.
+    result: NotRequired[ContractResult | None]
+    rules: NotRequired[str | None]  #: What decides the result, as plain text. Only if the instrument was asked for by its symbol.
+    source: NotRequired[str | None]  #: Where the result is published.
+    startTime: NotRequired[int | None]  #: When trading starts, in Unix milliseconds, if that was later than the listing.
     state: ContractState  #: Where the contract is in its life.
+    volume: Decimal  #: The quantity that has traded.
+    waitSeconds: int  #: The time from the announcement of the result to its payment.
 
 
 class ContractPosition(TypedDict):
@@ -293,7 +347,15 @@ class ContractPreview(TypedDict):
     proceeds: Decimal  #: What is received for the quantity that closes the account's position, before the fee.
 
 
-ContractState: TypeAlias = 'Literal["trading", "ended", "settling", "settled", "removed"]'
+class ContractResult(TypedDict):
+    """The result of a contract."""
+
+    paymentTime: NotRequired[int | None]  #: When the payments begin, in Unix milliseconds. Null while a halt holds them, and once they have begun.
+    price: Decimal  #: The final price.
+    void: bool  #: Whether the question is void.
+
+
+ContractState: TypeAlias = 'Literal["trading", "ended", "announced", "settling", "settled", "removed"]'
 
 
 class Countdown(TypedDict):
@@ -424,9 +486,6 @@ class ImportCurrency(TypedDict):
 
     code: str  #: The currency code.
     decimals: int  #: The number of digits after the decimal point.
-
-
-InstrumentKind: TypeAlias = 'Literal["spot", "contract"]'
 
 
 class Key(TypedDict):
@@ -766,11 +825,14 @@ class PositionSettlement(TypedDict):
     quantity: Decimal  #: The quantity that the position had.
 
 
+PositionSide: TypeAlias = 'Literal["yes", "no"]'
+
+
 class PostHold(TypedDict):
     """How much of a hold is transferred."""
 
     amount: NotRequired[Decimal | str | None]  #: The amount to post; the rest is released. Default: the full hold.
-    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key.
+    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id.
 
 
 class PostOf(TypedDict):
@@ -778,7 +840,7 @@ class PostOf(TypedDict):
 
     amount: NotRequired[Decimal | str | None]  #: The amount to post; the rest is released. Default: the full hold.
     hold_id: NotRequired[str | None]  #: The id of the hold.
-    transaction_id: NotRequired[str | None]  #: The request's idempotency key if `hold_id` is given; otherwise the hold's id.
+    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id.
 
 
 class PostSentOf(TypedDict):
@@ -913,6 +975,7 @@ class Ticker(TypedDict):
     last: NotRequired[Decimal | None]  #: The price of the last trade.
     low: NotRequired[Decimal | None]  #: The lowest price of the last 24 hours.
     open: NotRequired[Decimal | None]  #: The first price of the last 24 hours. The window advances every 5 minutes.
+    openInterest: NotRequired[Decimal | None]  #: Only for a contract: the quantity of all long positions.
     phase: Phase  #: The current trading phase.
     symbol: str  #: The instrument.
     time: int  #: The time of this summary, in Unix milliseconds.
@@ -982,14 +1045,14 @@ class TransferView(TypedDict):
 class VoidHold(TypedDict):
     """The release of a hold."""
 
-    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key.
+    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id.
 
 
 class VoidOf(TypedDict):
     """The hold that is voided."""
 
     hold_id: NotRequired[str | None]  #: The id of the hold.
-    transaction_id: NotRequired[str | None]  #: The request's idempotency key if `hold_id` is given; otherwise the hold's id.
+    transaction_id: NotRequired[str | None]  #: The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id.
 
 
 class WalletAccount(TypedDict):
@@ -1042,6 +1105,14 @@ class Webhook(TypedDict):
     data: WebhookData  #: What has happened.
     timestamp: str  #: The log's time, in RFC 3339.
     type: WebhookType  #: What it reports.
+
+
+class WebhookBatch(TypedDict):
+    """The body for a receiver with `batches = true`."""
+
+    data: list[BatchedWebhook]  #: Consecutive messages, in the order of the log.
+    timestamp: str  #: The time of the last message, in RFC 3339.
+    type: str  #: Always `wallet.batch`.
 
 
 class WebhookData(TypedDict):

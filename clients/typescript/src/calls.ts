@@ -54,16 +54,16 @@ export class Calls extends Transport {
     return this.call({ name: 'listCandles', method: 'GET', path: `/v1/marketdata/candles`, query: { symbol, resolution, startTime: parameters.startTime, endTime: parameters.endTime, after: parameters.after, limit: parameters.limit } }, options);
   }
   /** Lists the instruments. */
-  listInstruments(parameters: CallOptions & { symbol?: string; includeDelisted?: boolean; kind?: api.InstrumentKind; state?: api.ContractState; search?: string; limit?: number; after?: string } = {}): Promise<api.Listings> {
-    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, kind: parameters.kind, state: parameters.state, search: parameters.search, limit: parameters.limit, after: parameters.after } }, parameters);
+  listInstruments(parameters: CallOptions & { symbol?: string; includeDelisted?: boolean; includeRemoved?: boolean; kind?: "spot" | "contract"; state?: "trading" | "ended" | "announced" | "settling" | "settled" | "removed"; event?: string; category?: string; search?: string; sort?: "volume" | "expiry"; limit?: number; after?: string } = {}): Promise<api.Listings> {
+    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, includeRemoved: parameters.includeRemoved, kind: parameters.kind, state: parameters.state, event: parameters.event, category: parameters.category, search: parameters.search, sort: parameters.sort, limit: parameters.limit, after: parameters.after } }, parameters);
   }
   /** Shows an order book, aggregated by price level. */
   getBook(symbol: string, parameters: { depth?: number } = {}, options?: CallOptions): Promise<api.Book> {
     return this.call({ name: 'getBook', method: 'GET', path: `/v1/marketdata/orderBook/L2`, query: { symbol, depth: parameters.depth } }, options);
   }
   /** Gives the last price, the best bid and ask, and the statistics of 24 hours. */
-  listTickers(parameters: { symbol?: string; includeDelisted?: boolean; kind?: api.InstrumentKind; state?: api.ContractState; search?: string; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.Tickers> {
-    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, kind: parameters.kind, state: parameters.state, search: parameters.search, limit: parameters.limit, after: parameters.after } }, options);
+  listTickers(parameters: { symbol?: string; includeDelisted?: boolean; includeRemoved?: boolean; kind?: "spot" | "contract"; state?: "trading" | "ended" | "announced" | "settling" | "settled" | "removed"; event?: string; category?: string; search?: string; sort?: "volume" | "expiry"; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.Tickers> {
+    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted, includeRemoved: parameters.includeRemoved, kind: parameters.kind, state: parameters.state, event: parameters.event, category: parameters.category, search: parameters.search, sort: parameters.sort, limit: parameters.limit, after: parameters.after } }, options);
   }
   /** Lists trades, of any day. */
   listTrades(symbol: string, parameters: { startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Trades> {
@@ -141,6 +141,10 @@ export class Calls extends Transport {
   listPositions(parameters: { symbol?: string; account?: string; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.ContractPositions> {
     return this.call({ name: 'listPositions', method: 'GET', path: `/v1/position`, query: { symbol: parameters.symbol, account: parameters.account, limit: parameters.limit, after: parameters.after } }, options);
   }
+  /** Lists what settlements and fills have closed of positions in contracts, with its cost, payment and result. */
+  listClosedPositions(parameters: { symbol?: string; limit?: number; before?: string } = {}, options?: CallOptions): Promise<api.ClosedPositions> {
+    return this.call({ name: 'listClosedPositions', method: 'GET', path: `/v1/position/closed`, query: { symbol: parameters.symbol, limit: parameters.limit, before: parameters.before } }, options);
+  }
   /** Gives the server's time. */
   getTime(options?: CallOptions): Promise<api.ServerTime> {
     return this.call({ name: 'getTime', method: 'GET', path: `/v1/time` }, options);
@@ -206,8 +210,8 @@ export class Calls extends Transport {
     return this.call({ name: 'checkImport', method: 'POST', path: `/v1/wallet/import_check`, query: { min_seq: parameters.min_seq, consistent: parameters.consistent }, body }, options);
   }
   /** Lists or searches the changes of all accounts of this key's owner, in the order of the log. */
-  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
-    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
+  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; accounts?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
+    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, accounts: parameters.accounts, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
   }
   /** Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's. */
   getWalletSums(parameters: { prefix?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletSums> {

@@ -162,6 +162,14 @@ export interface BatchResults {
   firstAttemptDay?: string;
 }
 
+/** One message of a batch. */
+export interface BatchedWebhook {
+  /** The `webhook-id` that the message would have alone. It is the same at every web node, so deduplicate by it. */
+  id: string;
+  /** The body that the message would have alone. */
+  message: Webhook;
+}
+
 /** An order book, aggregated by price level. */
 export interface Book {
   /** The ask levels as pairs of price and quantity, lowest price first. */
@@ -300,6 +308,57 @@ export interface ChangeOf {
   trailingTicks?: number | null;
 }
 
+/** An addition to the rules of a contract. */
+export interface Clarification {
+  /** Its text. */
+  text: string;
+  /** When it was added, in Unix milliseconds. */
+  time: number;
+}
+
+/** What has closed a position. */
+export type ClosedBy = "trade" | "settlement" | "void";
+
+/** A position, or a part of one, that a fill or a settlement has closed. The amounts of money exclude fees. */
+export interface ClosedPosition {
+  /** The account's name or number. */
+  account: string;
+  /** What has closed it. */
+  closedBy: ClosedBy;
+  /** What was paid for this quantity. */
+  cost: Decimal;
+  /** The currency of the amounts. */
+  currency: string;
+  /** Its number in this list. */
+  id: string;
+  /** The name of the outcome, if the contract belongs to an event. */
+  outcome?: string | null;
+  /** What was received for it. */
+  payment: Decimal;
+  /** The price of the fill, or the final price. It is the price of Yes. */
+  price: Decimal;
+  /** The closed quantity. */
+  quantity: Decimal;
+  /** The question: the title of the event, or else the contract's description. */
+  question: string;
+  /** `payment` less `cost`, which is negative for a loss. */
+  result: Decimal;
+  /** The side that was held. */
+  side: PositionSide;
+  /** The contract's symbol. */
+  symbol: string;
+  /** When it was closed, in Unix milliseconds. */
+  time: number;
+}
+
+/** A page of closed positions. */
+export interface ClosedPositions {
+  /** The next page's cursor: pass it as `before`. Null on the last page. */
+  next?: string | null;
+  /** The newest first. */
+  positions: Array<ClosedPosition>;
+}
+
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
 export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "orderTooOld" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
 
@@ -307,16 +366,37 @@ export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unkn
 export interface ContractInfo {
   /** The highest final price. Orders have prices below it. */
   cap: Decimal;
-  /** What the contract pays for, as plain text. */
+  /** Its category in the catalogue. */
+  category?: string | null;
+  /** The additions to the rules, the oldest first. Only if the instrument was asked for by its symbol. */
+  clarifications?: Array<Clarification> | null;
+  /** The question, or the name of an event's outcome, as plain text. */
   description: string;
+  /** The event of which it is an outcome. At most one outcome of an event wins. */
+  event?: string | null;
+  /** The question of that event. */
+  eventTitle?: string | null;
   /** When trading stops or has stopped, in Unix milliseconds. */
   expiryTime: number;
-  /** The price at which positions are paid. Null until an operator has named it. */
+  /** The price at which positions are paid. Null until the payments begin. */
   finalPrice?: Decimal | null;
+  /** The quantity of all long positions, which equals that of all short ones. It is 0 once the payments begin. */
+  openInterest: Decimal;
   /** The money that the open positions have paid in. */
   pool: Decimal;
+  result?: ContractResult | null;
+  /** What decides the result, as plain text. Only if the instrument was asked for by its symbol. */
+  rules?: string | null;
+  /** Where the result is published. */
+  source?: string | null;
+  /** When trading starts, in Unix milliseconds, if that was later than the listing. */
+  startTime?: number | null;
   /** Where the contract is in its life. */
   state: ContractState;
+  /** The quantity that has traded. */
+  volume: Decimal;
+  /** The time from the announcement of the result to its payment. */
+  waitSeconds: number;
 }
 
 /** An account's position in a contract. The amounts of money exclude fees. */
@@ -364,8 +444,18 @@ export interface ContractPreview {
   proceeds: Decimal;
 }
 
+/** The result of a contract. */
+export interface ContractResult {
+  /** When the payments begin, in Unix milliseconds. Null while a halt holds them, and once they have begun. */
+  paymentTime?: number | null;
+  /** The final price. */
+  price: Decimal;
+  /** Whether the question is void. */
+  void: boolean;
+}
+
 /** Where a contract is in its life. */
-export type ContractState = "trading" | "ended" | "settling" | "settled" | "removed";
+export type ContractState = "trading" | "ended" | "announced" | "settling" | "settled" | "removed";
 
 /** The state of a dead man's switch. */
 export interface Countdown {
@@ -528,9 +618,6 @@ export interface ImportCurrency {
   /** The number of digits after the decimal point. */
   decimals: number;
 }
-
-/** The kind of an instrument. */
-export type InstrumentKind = "spot" | "contract";
 
 /** An API key. */
 export interface Key {
@@ -998,11 +1085,14 @@ export interface PositionSettlement {
   quantity: Decimal;
 }
 
+/** The side of a position in a question. */
+export type PositionSide = "yes" | "no";
+
 /** How much of a hold is transferred. */
 export interface PostHold {
   /** The amount to post; the rest is released. Default: the full hold. */
   amount?: Decimal | null;
-  /** The request's id, used as its idempotency key. */
+  /** The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id. */
   transaction_id?: string | null;
 }
 
@@ -1012,7 +1102,7 @@ export interface PostOf {
   amount?: Decimal | null;
   /** The id of the hold. */
   hold_id?: string | null;
-  /** The request's idempotency key if `hold_id` is given; otherwise the hold's id. */
+  /** The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id. */
   transaction_id?: string | null;
 }
 
@@ -1203,6 +1293,8 @@ export interface Ticker {
   low?: Decimal | null;
   /** The first price of the last 24 hours. The window advances every 5 minutes. */
   open?: Decimal | null;
+  /** Only for a contract: the quantity of all long positions. */
+  openInterest?: Decimal | null;
   /** The current trading phase. */
   phase: Phase;
   /** The instrument. */
@@ -1297,7 +1389,7 @@ export interface TransferView {
 
 /** The release of a hold. */
 export interface VoidHold {
-  /** The request's id, used as its idempotency key. */
+  /** The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id. */
   transaction_id?: string | null;
 }
 
@@ -1305,7 +1397,7 @@ export interface VoidHold {
 export interface VoidOf {
   /** The id of the hold. */
   hold_id?: string | null;
-  /** The request's idempotency key if `hold_id` is given; otherwise the hold's id. */
+  /** The request's id, used as its idempotency key. In a batch or group without `hold_id`, it is the hold's id. */
   transaction_id?: string | null;
 }
 
@@ -1375,6 +1467,16 @@ export interface Webhook {
   timestamp: string;
   /** What it reports. */
   type: WebhookType;
+}
+
+/** The body for a receiver with `batches = true`. */
+export interface WebhookBatch {
+  /** Consecutive messages, in the order of the log. */
+  data: Array<BatchedWebhook>;
+  /** The time of the last message, in RFC 3339. */
+  timestamp: string;
+  /** Always `wallet.batch`. */
+  type: string;
 }
 
 /** What has happened at one position of the log. */

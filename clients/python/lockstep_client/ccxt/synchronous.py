@@ -5,7 +5,8 @@
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day, and a stop until it is cancelled.
-Contracts are not among the markets. Orders and trades in them are listed under the exchange's own symbols.
+With the option `contracts`, contracts are futures such as "RAIN/USD:USD", with `fetch_positions` and the param `reduceOnly`. Without
+it, they are not among the markets, and their orders and trades are listed under the exchange's own symbols.
 Histories take `since`, `limit`, and the params `until` and `paginate`.
 `stopLossPrice` with `takeProfitPrice` makes one order with both: it rests at the latter, and its type and price apply once the
 former is reached. `trailingPercent` or `trailingAmount` makes a market order a trailing stop.
@@ -123,19 +124,20 @@ class lockstep(Exchange):
             "createStopLossOrder", "createStopMarketOrder", "createStopOrder", "createTrailingAmountOrder", "createTrailingPercentOrder",
             "createTriggerOrder", "editOrder", "fetchBalance",
             "fetchClosedOrders", "fetchLedger", "fetchMarkets", "fetchMyTrades", "fetchOHLCV", "fetchOpenOrders", "fetchOrder",
-            "fetchOrderBook", "fetchOrders", "fetchTicker", "fetchTickers", "fetchTime", "fetchTrades", "fetchTradingFee", "fetchTradingFees",
+            "fetchOrderBook", "fetchOrders", "fetchPositions", "createReduceOnlyOrder",
+            "fetchTicker", "fetchTickers", "fetchTime", "fetchTrades", "fetchTradingFee", "fetchTradingFees",
         ]
         return self.deep_extend(super().describe(), {
             "id": "lockstep",
             "name": "Lockstep",
             "version": "v1",
             "rateLimit": 5,
-            "has": {"spot": True, **dict.fromkeys(calls, True)},
+            "has": {"spot": True, "future": True, **dict.fromkeys(calls, True)},
             "urls": {"api": "http://127.0.0.1:8080"},
             "requiredCredentials": {"apiKey": True, "secret": False},
             "timeframes": {name: name for name in ["1s", "1m", "5m", "15m", "1h", "4h", "1d", "1w", "1M"]},
             "features": {"spot": {"fetchOHLCV": {"limit": PAGE}}},
-            "options": {"fetchOrderFees": True, "fetchQuoteVolume": True, "allowUnencrypted": False},
+            "options": {"fetchOrderFees": True, "fetchQuoteVolume": True, "allowUnencrypted": False, "contracts": False},
             "precisionMode": TICK_SIZE,
             "exceptions": {"exact": {
                 "unauthorized": AuthenticationError,
@@ -272,12 +274,15 @@ class lockstep(Exchange):
     def fetch_time(self, params={}):
         return (self.call("GET", "time", params))["time"]
 
-    def call_without_contracts(self, path: str, params: dict) -> dict:
-        """Leaves contracts out of a list, since a program would take them for assets that it owns after buying."""
-        return self.call("GET", path, {"kind": "spot", **params})
+    def all_pages(self, path: str, name: str, params: dict) -> list[dict]:
+        return [record for record in self.records(path, name, {"after": "0", **params})]
+
+    def of_markets(self, path: str, name: str, params: dict) -> list[dict]:
+        """Leaves contracts out unless they are asked for, since a program may take them for assets that it owns after buying."""
+        return self.all_pages(path, name, {**({} if self.options["contracts"] else {"kind": "spot"}), **params})
 
     def fetch_markets(self, params={}):
-        listings = (self.call_without_contracts("marketdata/instruments", params))["instruments"]
+        listings = self.of_markets("marketdata/instruments", "instruments", params)
         tier = self.fee_tier() if any(len(listing.get("feeTiers", [])) > 1 for listing in listings) else 0
         markets, assets = {}, {listing.get("base") for listing in listings}
         for listing in sorted(listings, key=lambda listing: listing.get("delisted", False)):
@@ -319,7 +324,7 @@ class lockstep(Exchange):
         fees = tiers[min(tier, len(tiers) - 1)]
         quote = listing["currency"] or "USD"
         base = listing.get("base") or listing["symbol"].removesuffix("-" + quote)
-        return self.safe_market_structure({
+        market = self.safe_market_structure({
             "id": listing["symbol"], "symbol": f"{base}/{quote}", "base": base, "quote": quote, "baseId": base, "quoteId": quote,
             "type": "spot", "spot": True, "margin": False, "swap": False, "future": False, "option": False, "contract": False,
             "active": listing["phase"] == "continuous",
@@ -333,6 +338,14 @@ class lockstep(Exchange):
             },
             "info": listing,
         })
+        if contract := listing.get("contract"):
+            market["limits"]["price"]["max"] = self.parse_number(contract["cap"])
+            market |= {
+                "symbol": f"{base}/{quote}:{quote}", "settle": quote, "settleId": quote, "type": "future", "spot": False, "future": True,
+                "contract": True, "linear": True, "inverse": False, "contractSize": 1,
+                "expiry": contract["expiryTime"], "expiryDatetime": self.iso8601(contract["expiryTime"]),
+            }
+        return market
 
     def fetch_order_book(self, symbol, limit=None, params={}):
         self.load_markets()
@@ -371,7 +384,7 @@ class lockstep(Exchange):
 
     def fetch_tickers(self, symbols=None, params={}):
         self.load_markets()
-        tickers = (self.call_without_contracts("marketdata/ticker", params))["tickers"]
+        tickers = self.of_markets("marketdata/ticker", "tickers", params)
         wanted = [ticker for ticker in tickers if not symbols or ticker["symbol"] in self.market_ids(symbols)]
         parsed = [self.parse_ticker(ticker, self.safe_market(ticker["symbol"]), self.quote_volume(ticker)) for ticker in wanted]
         return self.filter_by_array_tickers(parsed, "symbol", self.market_symbols(symbols))
@@ -629,6 +642,22 @@ class lockstep(Exchange):
                 base = self.safe_market(shares["symbol"])["base"]
                 result[base] = {"total": shares["quantity"], "used": shares["withheld"]}
         return self.safe_balance({"info": response, **result})
+
+    def fetch_positions(self, symbols=None, params={}):
+        self.load_markets()
+        positions = [self.parse_position(position) for position in self.all_pages("position", "positions", params)]
+        return [position for position in positions if not symbols or position["symbol"] in self.market_symbols(symbols)]
+
+    def parse_position(self, position, market=None):
+        """A position is paid in full, so its cost is its collateral, and it cannot be liquidated."""
+        quantity = Decimal(position["quantity"])
+        fields = {"entryPrice": "entryPrice", "markPrice": "markPrice", "notional": "value", "collateral": "cost", "initialMargin": "cost",
+                  "unrealizedPnl": "unrealized", "realizedPnl": "realized"}
+        return self.safe_position({
+            "symbol": self.safe_market(position["symbol"], market)["symbol"], "side": "long" if quantity > 0 else "short",
+            "contracts": float(abs(quantity)), "contractSize": 1, "leverage": 1, "marginMode": "isolated", "hedged": False,
+            **{unified: self.safe_number(position, own) for unified, own in fields.items()}, "info": position,
+        })
 
     def fetch_my_trades(self, symbol=None, since=None, limit=None, params={}):
         self.load_markets()

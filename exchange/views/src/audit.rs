@@ -192,6 +192,8 @@ mod tests {
             let expected = match kind {
                 // Only supervisors write notes. The others need the permission of the command that they wrap.
                 Some(AuditNote | Propose | WithdrawProposal) => 0,
+                // A draft needs the permission of its commands, and this one names none.
+                Some(CommandKind::AddToDraft | CommandKind::ExecuteDraft) => 0,
                 Some(CreateCustomer) => 2,
                 _ => 1,
             };

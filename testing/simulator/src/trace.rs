@@ -149,6 +149,7 @@ pub const OF_CONTRACTS: &[(&str, &str)] = &[
     ("reduce-only order filled", ""),
     ("reduce-only order cancelled", ""),
     ("result announced", ""),
+    ("result's wait started again", ""),
     ("settlement sliced", ""),
     ("client learnt of a settlement", ""),
 ];

@@ -408,7 +408,7 @@ impl<R: Record> LogView<R> {
 }
 
 impl LogView<u8> {
-    /// Reads a small value from anywhere in a log of bytes. Unlike [`Self::range`], it does not decode and cache
+    /// Reads a small value from anywhere in a log of bytes. Unlike [`Self::range`], it does not decode
     /// the whole block, which would be wasted on reads that are far apart.
     ///
     /// # Errors

@@ -251,8 +251,10 @@ impl Model {
             cl_ord_id: ClOrdId::of_quote(event),
             account: c.account,
         };
-        let Ok(order) = self.check_order(&request, Ask::of(&terms), super::stop_conditions::Condition::None)
-        else {
+        let checked = self.check_contract_terms(&Ask::of(&terms)).and_then(|()| {
+            self.check_order(&request, Ask::of(&terms), super::stop_conditions::Condition::None)
+        });
+        let Ok(order) = checked else {
             return;
         };
         self.quoting.entry_ids.insert(OrderId::of_quote(event).0, entry);

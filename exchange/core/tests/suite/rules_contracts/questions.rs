@@ -256,5 +256,5 @@ fn the_minimum_value_counts_the_cost_and_lets_a_position_close() {
     market.trade(ANNA, BEN, 10, 50);
     market.trade(BEN, ANNA, 1, 50);
     assert_eq!({ market.position(ANNA).size }, 9);
-    assert!(matches!(market.place(ANNA, Sell, 100, 4)[0].body, OwnedEvent::Accepted(_)));
+    assert!(matches!(market.place(ANNA, Sell, 9, 96)[0].body, OwnedEvent::Accepted(_)));
 }

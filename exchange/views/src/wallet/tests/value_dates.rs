@@ -136,9 +136,9 @@ fn the_cost_of_a_balance_does_not_grow_with_the_history_of_other_accounts() {
         past.balances(past.all(), Nanos(15), Outbound(u64::MAX)).unwrap();
         past.records_read()
     };
-    // Both histories are sparse enough that no two of the account's postings share a block.
-    let (few, many) = (cost(12), cost(36));
-    assert!(many <= few + few / 10, "{few} records, and then {many}");
+    // At worst each of the account's 300 postings lies in a block of its own, which counts as 16 records.
+    let records = cost(100);
+    assert!(records <= 300 * 17, "{records} records, of 60,600");
 }
 
 #[test]

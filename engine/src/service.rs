@@ -94,7 +94,9 @@ fn open_node<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result
     #[cfg(lockstep_planted)]
     let settings = EngineSettings { misreading: planted_misreading(), ..settings };
     let mut engine = EngineNode::new(settings, ports)?;
-    engine.matcher.prefault();
+    if started.description.prefault {
+        engine.matcher.prefault();
+    }
     engine.matcher.register_metrics(&started.metrics);
     tracing::info!(
         ring = started.description.rings.engine,

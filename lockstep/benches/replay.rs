@@ -136,7 +136,9 @@ struct Rates {
 /// Runs the engine with frames that are in memory when the clock starts, one batch after the other. The frames from `quarter` on are also
 /// measured apart.
 fn in_memory(dir: &Path, limits: Limits, quarter: Seq) -> anyhow::Result<(Rates, End)> {
-    let (mut replica, clock) = (fresh::<Exchange>(&limits)?, Clock::start());
+    let mut replica = fresh::<Exchange>(&limits)?;
+    replica.prefault();
+    let clock = Clock::start();
     let mut batch = Batch::default();
     let (mut all, mut last) = ((0, Nanos(0)), (0, Nanos(0)));
     let mut apply = |batch: &mut Batch| -> anyhow::Result<()> {

@@ -4,6 +4,7 @@ import random
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass
+from email.message import Message
 from typing import Any
 
 from . import exact
@@ -29,7 +30,7 @@ class NoResponse(Exception):
 @dataclass
 class Response:
     status: int
-    headers: Mapping[str, str]
+    headers: Mapping[str, str] | Message
     body: bytes
 
     def parse(self) -> tuple[Any, Any]:

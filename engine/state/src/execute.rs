@@ -38,11 +38,9 @@ pub struct Span<'a> {
     pub until: Seq,
 }
 
-/// Creates an empty replica with all its memory allocated and prefaulted.
+/// Creates an empty replica.
 pub fn fresh<M: Machine>(config: &M::Config) -> anyhow::Result<Replica<M>> {
-    let mut replica = Replica::empty(config)?;
-    replica.prefault();
-    Ok(replica)
+    Ok(Replica::empty(config)?)
 }
 
 /// Returns the sequence number of the log's first frame, including archived segments.

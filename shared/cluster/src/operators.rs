@@ -87,7 +87,7 @@ impl OperatorState {
         }
         let number = match effect {
             InstructionEffect::Command { command, done } => {
-                if command.number != self.next_command(*done) || !self.has_room(&command.command, *done) {
+                if command.number != self.next_command(*done) || !self.has_room([&command.command], *done) {
                     return false;
                 }
                 self.commands.push_back(command.clone());
@@ -127,13 +127,13 @@ impl OperatorState {
         }
     }
 
-    /// Whether `command` fits in one datagram together with the uncommitted commands, which are those
+    /// Whether the `added` commands fit in one datagram together with the uncommitted commands, which are those
     /// numbered above `done`.
     #[must_use]
-    pub fn has_room(&self, command: &AdminCommand, done: u64) -> bool {
+    pub fn has_room<'a>(&'a self, added: impl IntoIterator<Item = &'a AdminCommand>, done: u64) -> bool {
         let waiting =
             self.commands.iter().filter(|command| command.number > done).map(|command| &command.command);
-        waiting.chain([command]).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
+        waiting.chain(added).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
     }
 
     /// Clears a pending promotion of `node`, once the node has taken the lead or been drained.

@@ -406,6 +406,10 @@ impl Supervisor {
         self.overtaken_since = overtaken.then(|| self.overtaken_since.unwrap_or(now));
         self.lagging_since = self.lagging_since(now);
         self.engine_ready_since = self.engine_ready_since(now);
+        if let Some(record) = self.instructions.to_propose.pop_front() {
+            self.proposed = Some((record.clone(), now));
+            return Some(record);
+        }
         if let Some((_, since)) = &self.proposed
             && now.since(*since) < self.timeouts.propose_again
         {
@@ -419,7 +423,7 @@ impl Supervisor {
             .or_else(|| self.demote_removed_logger(now))
             .or_else(|| self.decide_about_engines(now))
             .or_else(|| self.reserve_epoch(now))
-            .or_else(|| self.accept_instruction(now))?;
+            .or_else(|| self.accept_instructions(now))?;
         self.proposed = Some((record.clone(), now));
         Some(record)
     }

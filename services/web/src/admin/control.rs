@@ -22,9 +22,9 @@ const BUSY_PAUSE: Duration = Duration::from_micros(200);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
 /// The most non-urgent instructions that may wait for the supervisors. Urgent ones are not limited.
 const MAX_WAITING: usize = 1_024;
-/// The most bulk instructions (customer creations) in flight. The supervisors record instructions one at a
+/// The most bulk instructions (customer creations) in flight. The supervisors record only a few at a
 /// time, so a long backlog would delay everything else.
-const MAX_BULK_SENT: usize = 3;
+const MAX_BULK_SENT: usize = 6;
 /// The most normal-priority instructions in flight. All web nodes share the supervisors' limited queue.
 const MAX_NORMAL_SENT: usize = 8;
 

@@ -8,7 +8,7 @@ use crate::instruction::{Instruction, InstructionRefusal, NodeOperation, Operato
 use crate::message::Message;
 use crate::operators::{AcceptedInstruction, InstructionEffect, OperatorCommand};
 use crate::quarantine::Quarantine;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{Nanos, NodeId, Seq};
 
 /// A pending instruction is dropped this many failover timeouts after it last arrived. The operator's console
@@ -44,6 +44,8 @@ pub(super) struct PendingInstructions {
     clock_offset: ClockOffset,
     /// When the last instruction was applied, by this supervisor's clock.
     applied_at: Nanos,
+    /// The rest of the records that are proposed together.
+    pub(super) to_propose: VecDeque<ControlRecord>,
 }
 
 impl Supervisor {
@@ -122,8 +124,9 @@ impl Supervisor {
         open.into_iter().map(|received| &received.instruction)
     }
 
-    /// Proposes the first pending instruction that can be accepted now.
-    pub(super) fn accept_instruction(&self, now: Nanos) -> Option<ControlRecord> {
+    /// Proposes the first pending instruction that can be accepted now. A command takes those behind it along, as far
+    /// as they fit, so that they share the waits for the supervisors' disks and for the commit.
+    pub(super) fn accept_instructions(&mut self, now: Nanos) -> Option<ControlRecord> {
         // Each operator command gets the next sequential number. After a restore or a recovery, only the
         // leading sequencer knows which numbers the log has already used, so wait for its heartbeat before
         // assigning one.
@@ -131,29 +134,44 @@ impl Supervisor {
             && (self.control.operators().last_command() > 0 || self.control.epoch().0 <= 1)
             || self.leader_heartbeat().is_some_and(|leading| leading.open);
         let mut may_add_command = knows_numbers;
-        let instruction = self.open_instructions(now).find(|instruction| {
+        let mut acceptable = self.open_instructions(now).filter(|instruction| {
             let is_command = matches!(instruction.request, OperatorRequest::Command(_));
             let rejection = self.rejection(now, instruction);
             // Once a command is waiting for capacity, hold back later ones, so that shorter commands cannot
             // starve it.
             may_add_command &= rejection != Some(InstructionRefusal::TooManyPending);
             (may_add_command || !is_command) && rejection.is_none()
-        })?;
-        let Instruction { id, until, by, why, .. } = *instruction;
-        let at = self.record_time(now);
-        let until = at.saturating_add(until.since(self.instructions.clock_offset.add_to(now)));
-        let effect = match &instruction.request {
-            OperatorRequest::Command(command) => {
-                let number = self.control.operators().next_command(self.instructions.committed);
-                InstructionEffect::Command {
-                    command: OperatorCommand { number, command: command.clone() },
-                    done: self.instructions.committed,
+        });
+        let (operators, done, at) =
+            (self.control.operators(), self.instructions.committed, self.record_time(now));
+        let (mut commands, mut records) = (Vec::new(), VecDeque::new());
+        for Instruction { id, until, by, why, request, .. } in &mut acceptable {
+            let effect = match request {
+                OperatorRequest::Command(command) => {
+                    let number = operators.next_command(done) + commands.len() as u64;
+                    commands.push(command);
+                    if !operators.has_room(commands.iter().copied(), done) {
+                        break;
+                    }
+                    InstructionEffect::Command {
+                        command: OperatorCommand { number, command: command.clone() },
+                        done,
+                    }
                 }
+                OperatorRequest::Node(operation) if records.is_empty() => InstructionEffect::Node(*operation),
+                _ => break,
+            };
+            let until = at.saturating_add(until.since(self.instructions.clock_offset.add_to(now)));
+            let accepted = AcceptedInstruction { id: *id, until, at, by: *by, why: *why, effect };
+            records.push_back(ControlRecord::Instruction(accepted));
+            // An operation on a node changes which others are acceptable.
+            if commands.is_empty() {
+                break;
             }
-            OperatorRequest::Node(operation) => InstructionEffect::Node(*operation),
-            OperatorRequest::Recover(_) | OperatorRequest::Quarantine(_) => return None,
-        };
-        Some(ControlRecord::Instruction(AcceptedInstruction { id, until, at, by, why, effect }))
+        }
+        drop(acceptable);
+        self.instructions.to_propose = records;
+        self.instructions.to_propose.pop_front()
     }
 
     /// The reason to reject an instruction, or `None` if it is acceptable.
@@ -163,11 +181,11 @@ impl Supervisor {
             _ if instruction.until < self.instructions.clock_offset.add_to(now) => {
                 Some(InstructionRefusal::Expired)
             }
-            OperatorRequest::Command(command) if !self.control.operators().has_room(command, u64::MAX) => {
+            OperatorRequest::Command(command) if !self.control.operators().has_room([command], u64::MAX) => {
                 Some(InstructionRefusal::TooLong)
             }
             OperatorRequest::Command(command) => {
-                (!self.control.operators().has_room(command, self.instructions.committed))
+                (!self.control.operators().has_room([command], self.instructions.committed))
                     .then_some(InstructionRefusal::TooManyPending)
             }
             OperatorRequest::Node(NodeOperation::Remove(node)) => {

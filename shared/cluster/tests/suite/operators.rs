@@ -26,8 +26,8 @@ fn instruction(number: u64, at: Nanos) -> AcceptedInstruction {
 fn each_committed_command_makes_room_for_another_one() {
     let mut state = OperatorState::default();
     assert!((1..=15).all(|number| state.accept(&instruction(number, Nanos(1)))));
-    assert!(!state.has_room(&command(), 0));
-    assert!(state.has_room(&command(), 1));
+    assert!(!state.has_room([&command()], 0));
+    assert!(state.has_room([&command()], 1));
 }
 
 #[test]

@@ -964,6 +964,22 @@ fn instructions_are_accepted_in_the_order_of_their_first_arrival() {
 }
 
 #[test]
+fn waiting_commands_are_proposed_together_as_far_as_they_fit() {
+    let mut bench = Bench::running();
+    for id in 1..=6 {
+        bench.instruct(id, OperatorRequest::Command(AdminCommand { kind: 0x50, body: vec![0; 200] }));
+    }
+    let now = Nanos(bench.now);
+    let records: Vec<_> = std::iter::from_fn(|| bench.supervisor.poll_proposal(now)).take(9).collect();
+    assert_eq!(records.len(), 4);
+    // A record has no effect before the one that precedes it.
+    assert!(!bench.supervisor.handle_applied(now, &records[1]));
+    assert!(records.iter().all(|record| bench.supervisor.handle_applied(now, record)));
+    let numbers = [1, 4, 5].map(|id| bench.supervisor.control().operators().accepted(id).flatten());
+    assert_eq!(numbers, [Some(1), Some(4), None]);
+}
+
+#[test]
 fn any_number_of_instructions_is_accepted_before_the_first_expires_and_none_twice() {
     let mut bench = Bench::running();
     let (by, why) = (OperatorName::new(b"anna").unwrap(), ReasonText::new(b"a test").unwrap());

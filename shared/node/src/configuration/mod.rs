@@ -121,6 +121,8 @@ pub struct Configuration {
     pub tag: [u8; 3],
     /// The root data directory. Each node has a subdirectory in it.
     pub data: PathBuf,
+    /// Whether an engine touches its memory at startup.
+    pub prefault: bool,
     /// Whether gateways ask for compact events.
     pub compact_events: bool,
     /// Whether engines give their events to the gateways and loggers of their own process, and multicast them

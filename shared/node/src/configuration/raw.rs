@@ -296,6 +296,8 @@ section! {
         idle: IdleStrategy = "block",
         /// Real-time priority (`SCHED_FIFO`) from 1 to 99, or 0 for none.
         priority: u8 = 0,
+        /// Whether an engine touches the memory for its limits at startup, so that no order waits for a page fault.
+        prefault: bool = true,
     }
 }
 section! {

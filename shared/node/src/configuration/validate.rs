@@ -86,6 +86,7 @@ pub(super) fn configuration(
         tag,
         data,
         compact_events: file.cluster.compact_events,
+        prefault: file.threads.prefault,
         local_events: file.cluster.local_events,
         network,
         streams,

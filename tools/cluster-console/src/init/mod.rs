@@ -263,7 +263,12 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
     for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
         write!(text, "\n{section}\n{keys}")?;
     }
-    if !is_for_development {
+    if is_for_development {
+        writeln!(
+            text,
+            "\n[threads]\nprefault = false     # the engine takes memory as it needs it, which delays some orders"
+        )?;
+    } else {
         writeln!(
             text,
             "\n[log]\n# Each request waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts."

@@ -8,11 +8,12 @@ use exchange::limits::MAX_MONEY;
 use exchange_messages::ClOrdId;
 use exchange_messages::batch::{MAX_METADATA_LEN, MAX_REFERENCE_LEN};
 use jiff::{SignedDuration, Timestamp};
-use statements::statement::table::{Column, Conventions, Names, Row, Table};
-use statements::statement::text::Text;
-use statements::statement::{Spelling, StatementError};
+use statements::statement::StatementError;
+use statements::statement::table::{Column, Names, Row, Table};
+use statements::statement::text::{Text, open_file};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::rc::Rc;
 
 /// The decimals of each of the ledger's currencies, by code.
 pub(super) type Currencies = BTreeMap<String, u8>;
@@ -47,21 +48,38 @@ pub(super) struct AccountRow {
     pub(super) limits: [Option<i128>; 2],
 }
 
-/// A row of the transfers' file.
+/// A row of the transfers' file. Millions are held in memory, so they share their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct TransferRow {
     pub(super) line: usize,
-    pub(super) id: String,
+    /// The id, the reference and the metadata as JSON, each on a line of its own.
+    texts: Box<str>,
     pub(super) value_date: Timestamp,
-    pub(super) from: String,
-    pub(super) to: String,
+    pub(super) from: Rc<str>,
+    pub(super) to: Rc<str>,
     /// In the currency's smallest unit, of which it has `decimals`.
     pub(super) amount: i128,
     pub(super) decimals: u8,
-    pub(super) currency: String,
+    pub(super) currency: Rc<str>,
     pub(super) code: Option<u16>,
-    pub(super) reference: Option<String>,
-    pub(super) metadata: Metadata,
+}
+
+impl TransferRow {
+    fn text(&self, nth: usize) -> &str {
+        self.texts.split('\n').nth(nth).expect("there are three, and none has a control character")
+    }
+
+    pub(super) fn id(&self) -> &str {
+        self.text(0)
+    }
+
+    pub(super) fn reference(&self) -> Option<&str> {
+        Some(self.text(1)).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn metadata(&self) -> Metadata {
+        serde_json::from_str(self.text(2)).expect("it was written from such a map")
+    }
 }
 
 /// The rows that would be rejected. All are counted, so that the user learns how much there is to correct.
@@ -106,12 +124,12 @@ impl Files {
         now: Timestamp,
         problems: &mut Problems,
     ) -> anyhow::Result<Self> {
-        let (reader, mut files) = (Reader { currencies, spelling: args.spelling(), now }, Self::default());
+        let (reader, mut files) = (Reader { currencies, now }, Self::default());
         if let Some(path) = &args.accounts {
-            files.accounts = with_text(path, |text| reader.accounts(text, problems))?;
+            files.accounts = with_text(path, args, |text| reader.accounts(text, problems))?;
         }
         if let Some(path) = &args.transfers {
-            files.transfers = with_text(path, |text| reader.transfers(text, problems))?;
+            files.transfers = with_text(path, args, |text| reader.transfers(text, problems))?;
         }
         Ok(files)
     }
@@ -119,29 +137,24 @@ impl Files {
     /// Every account that a row names, once.
     pub(super) fn account_names(&self) -> Vec<&str> {
         let mut names: BTreeSet<_> = self.accounts.iter().map(|row| row.name.as_str()).collect();
-        names.extend(self.transfers.iter().flat_map(|row| [row.from.as_str(), row.to.as_str()]));
+        names.extend(self.transfers.iter().flat_map(|row| [&*row.from, &*row.to]));
         names.into_iter().collect()
     }
 }
 
-/// Opens a file, which may be a pipe. Its rows are held in memory anyway.
 fn with_text<T>(
     path: &Path,
+    args: &ImportArgs,
     read: impl FnOnce(&mut Text<'_>) -> Result<T, StatementError>,
 ) -> anyhow::Result<T> {
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let rows = Text::open(&mut std::io::Cursor::new(bytes)).and_then(|mut text| read(&mut text));
+    let mut source = open_file(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let rows = Text::open(&mut *source, args.spelling.of(path)).and_then(|mut text| read(&mut text));
     rows.with_context(|| format!("nothing was sent, because of {}", path.display()))
-}
-
-fn error(cause: impl Into<String>) -> StatementError {
-    StatementError { line: None, cause: cause.into() }
 }
 
 #[derive(Clone, Copy)]
 struct Reader<'a> {
     currencies: &'a Currencies,
-    spelling: Spelling,
     now: Timestamp,
 }
 
@@ -152,16 +165,9 @@ impl Reader<'_> {
         problems: &mut Problems,
     ) -> Result<Vec<AccountRow>, StatementError> {
         let table = Table::find(text, &[ACCOUNT])
-            .ok_or_else(|| error("the accounts need a header with the column account"))?;
+            .ok_or_else(|| StatementError::new("the accounts need a header with the column account"))?;
         let [name, metadata, currency, lowest, highest] =
             columns("accounts", &table, [ACCOUNT, METADATA, CURRENCY, MIN_BALANCE, MAX_BALANCE])?;
-        let conventions = table.conventions(
-            text,
-            self.spelling,
-            &[lowest, highest],
-            |row| self.iso_currency(row, currency),
-            &[],
-        )?;
         read_rows("accounts", &table, text, problems, |row| {
             let mut account = AccountRow {
                 line: row.line,
@@ -171,10 +177,7 @@ impl Reader<'_> {
             };
             if !row.text(lowest).is_empty() || !row.text(highest).is_empty() {
                 account.currency = self.currency(row, currency)?.0.to_owned();
-                account.limits = [
-                    self.money(row, lowest, currency, conventions)?,
-                    self.money(row, highest, currency, conventions)?,
-                ];
+                account.limits = [self.money(row, lowest, currency)?, self.money(row, highest, currency)?];
             }
             Ok(account)
         })
@@ -186,45 +189,46 @@ impl Reader<'_> {
         problems: &mut Problems,
     ) -> Result<Vec<TransferRow>, StatementError> {
         let table = Table::find(text, &[ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY]).ok_or_else(|| {
-            error("the transfers need a header with the columns transaction_id, value_date, from_account, to_account, amount and currency")
+            StatementError::new("the transfers need a header with the columns transaction_id, value_date, from_account, to_account, amount and currency")
         })?;
         let [id, date, from, to, amount, currency, code, reference, metadata] = columns(
             "transfers",
             &table,
             [ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY, CODE, REFERENCE, METADATA],
         )?;
-        let conventions = table.conventions(
-            text,
-            self.spelling,
-            &[amount],
-            |row| self.iso_currency(row, currency),
-            &[date],
-        )?;
+        let mut names = BTreeSet::<Rc<str>>::new();
+        let mut shared = |name: &str| {
+            let shared = names.get(name).cloned().unwrap_or_else(|| name.into());
+            names.insert(Rc::clone(&shared));
+            shared
+        };
         let mut rows = read_rows("transfers", &table, text, problems, |row| {
             let id = name_in(row, id, "transaction_id")?;
             if id.starts_with("~>") {
-                return Err(error("an id must not begin with ~>, which is reserved"));
+                return Err(row.error("an id must not begin with ~>, which is reserved"));
             }
-            let amount = match self.money(row, amount, currency, conventions)? {
+            let amount = match self.money(row, amount, currency)? {
                 Some(amount @ 1..) => amount,
                 Some(_) => {
-                    return Err(error("the amount must be above zero: swap the accounts, or remove the row"));
+                    return Err(
+                        row.error("the amount must be above zero: swap the accounts, or remove the row")
+                    );
                 }
-                None => return Err(error("this row has no amount: fill it in, or remove the row")),
+                None => return Err(row.error("this row has no amount: fill it in, or remove the row")),
             };
             let (currency, decimals) = self.currency(row, currency)?;
+            let (reference, metadata) =
+                (reference_in(row, reference)?, serde_json::json!(metadata_in(row, metadata)?));
             Ok(TransferRow {
                 line: row.line,
-                id,
-                value_date: self.value_date(row, date, conventions)?,
-                from: name_in(row, from, "from_account")?,
-                to: name_in(row, to, "to_account")?,
+                texts: [&*id, &*reference, &*metadata.to_string()].join("\n").into(),
+                value_date: self.value_date(row, date)?,
+                from: shared(&name_in(row, from, "from_account")?),
+                to: shared(&name_in(row, to, "to_account")?),
                 amount,
                 decimals,
-                currency: currency.to_owned(),
+                currency: shared(currency),
                 code: code_in(row, code)?,
-                reference: reference_in(row, reference)?,
-                metadata: metadata_in(row, metadata)?,
             })
         })?;
         rows.sort_by_cached_key(|row| row.value_date.as_millisecond());
@@ -234,7 +238,7 @@ impl Reader<'_> {
     fn currency(&self, row: &Row, column: Option<Column>) -> Result<(&str, u8), StatementError> {
         let code = row.text(column);
         if code.is_empty() {
-            return Err(error(
+            return Err(row.error(
                 "this row has no currency: fill it in, or remove the row if it is a total or a note",
             ));
         }
@@ -244,15 +248,8 @@ impl Reader<'_> {
             .or_else(|| self.currencies.get_key_value(&code.to_uppercase()));
         found.map(|(code, decimals)| (code.as_str(), *decimals)).ok_or_else(|| {
             let known: Vec<_> = self.currencies.keys().map(String::as_str).collect();
-            error(format!("the currency {code:?} is none of the ledger's: {}", known.join(", ")))
+            row.error(format!("the currency {code:?} is none of the ledger's: {}", known.join(", ")))
         })
-    }
-
-    /// The row's currency for the table reader, which takes 1.234 for a thousand if ISO 4217 gives it no decimals.
-    /// That is right only if the ledger gives it none either.
-    fn iso_currency(self, row: &Row, column: Option<Column>) -> Option<payments_values::money::Currency> {
-        let (_, decimals) = self.currency(row, column).ok()?;
-        row.currency(column).ok().filter(|iso| iso.digits() > 0 || decimals == 0)
     }
 
     fn money(
@@ -260,18 +257,15 @@ impl Reader<'_> {
         row: &Row,
         column: Option<Column>,
         currency: Option<Column>,
-        conventions: Conventions,
     ) -> Result<Option<i128>, StatementError> {
         let (code, decimals) = self.currency(row, currency)?;
-        let Some(number) =
-            row.decimal(column, self.iso_currency(row, currency), decimals.into(), conventions)?
-        else {
+        let Some(number) = row.decimal(column, code, decimals.into())? else {
             return Ok(None);
         };
         let units =
             fix::amount::parse(number.as_bytes(), decimals).ok().filter(|units| units.abs() <= MAX_MONEY.0);
         let wrong = || {
-            error(format!(
+            row.error(format!(
                 "{:?} is too large, or has more than the {decimals} decimals of {code}",
                 row.text(column)
             ))
@@ -279,17 +273,12 @@ impl Reader<'_> {
         units.map(Some).ok_or_else(wrong)
     }
 
-    fn value_date(
-        self,
-        row: &Row,
-        column: Option<Column>,
-        conventions: Conventions,
-    ) -> Result<Timestamp, StatementError> {
+    fn value_date(self, row: &Row, column: Option<Column>) -> Result<Timestamp, StatementError> {
         // The API shows milliseconds, so a repeated import could not compare anything finer.
-        let date = Timestamp::from_millisecond(row.time(column, conventions)?.as_millisecond()).ok();
+        let date = Timestamp::from_millisecond(row.time(column)?.as_millisecond()).ok();
         date.filter(|date| *date >= Timestamp::UNIX_EPOCH && date.duration_since(self.now) <= MAX_AHEAD)
             .ok_or_else(|| {
-                error(format!(
+                row.error(format!(
                     "{:?} is before 1970, or more than a year ahead: write the year with four digits",
                     row.text(column)
                 ))
@@ -309,7 +298,7 @@ fn columns<const N: usize>(
         if !used.contains(&title.as_str()) {
             note(&format!("{file}: the column {title} is not imported"));
         } else if table.titles().iter().filter(|other| *other == title).count() > 1 {
-            return Err(error(format!("two columns are called {title}: remove one")));
+            return Err(StatementError::new(format!("two columns are called {title}: remove one")));
         }
     }
     Ok(names.map(|names| table.column(names)))
@@ -320,16 +309,13 @@ fn read_rows<T>(
     table: &Table,
     text: &mut Text<'_>,
     problems: &mut Problems,
-    read: impl Fn(&Row) -> Result<T, StatementError>,
+    mut read: impl FnMut(&Row) -> Result<T, StatementError>,
 ) -> Result<Vec<T>, StatementError> {
-    let (mut rows, mut first_len) = (Vec::new(), None);
-    let titles = table.titles().iter().rposition(|title| !title.is_empty()).map_or(0, |last| last + 1);
-    table.for_each_row(text, |row| {
-        // An unquoted 1,234.50 shifts the cells after it. Some programs end every row with a separator, though.
-        let len = row.cells().count();
-        let is_longer = len > table.titles().len().max(*first_len.get_or_insert(len));
-        let read = if is_longer || row.cells().skip(titles).any(|cell| !cell.trim().is_empty()) {
-            Err(error("this row has more cells than the header: put quotes around a cell that contains the separator"))
+    let mut rows = Vec::new();
+    let reading = table.for_each_row(text, |row| {
+        // A header can end with separators, so a shifted cell need not change the number of cells.
+        let read = if table.untitled_columns().any(|column| !row.text(Some(column)).is_empty()) {
+            Err(row.error("this row has more cells than the header has titles: put quotes around a cell that contains the separator"))
         } else {
             read(row)
         };
@@ -339,18 +325,21 @@ fn read_rows<T>(
         }
         Ok(())
     })?;
+    note(&format!("{file}: {} rows in {reading}", rows.len()));
     Ok(rows)
 }
 
 /// An id or the name of an account.
 fn name_in(row: &Row, column: Option<Column>, title: &str) -> Result<String, StatementError> {
     match row.reference(column)? {
-        "" => Err(error(format!(
+        "" => Err(row.error(format!(
             "this row has no {title}: fill it in, or remove the row if it is a total or a note"
         ))),
-        name if name.starts_with("```") => Err(error("this is the end of a Markdown block: remove the row")),
+        name if name.starts_with("```") => {
+            Err(row.error("this is the end of a Markdown block: remove the row"))
+        }
         name if ClOrdId::key_of(name.as_bytes()).is_ok() => Ok(name.to_owned()),
-        name => Err(error(format!("{title} {name:?} has more than 128 bytes, or a control character"))),
+        name => Err(row.error(format!("{title} {name:?} has more than 128 bytes, or a control character"))),
     }
 }
 
@@ -360,21 +349,23 @@ fn code_in(row: &Row, column: Option<Column>) -> Result<Option<u16>, StatementEr
         code => code
             .parse()
             .map(Some)
-            .map_err(|_| error(format!("the code {code:?} is not a number up to 65535"))),
+            .map_err(|_| row.error(format!("the code {code:?} is not a number up to 65535"))),
     }
 }
 
-fn reference_in(row: &Row, column: Option<Column>) -> Result<Option<String>, StatementError> {
+/// Empty if the row has none.
+fn reference_in(row: &Row, column: Option<Column>) -> Result<String, StatementError> {
     let text = row.reference(column)?;
     if text.len() > MAX_REFERENCE_LEN || text.contains(char::is_control) {
-        return Err(error(format!(
+        return Err(row.error(format!(
             "the reference has more than {MAX_REFERENCE_LEN} bytes, or a control character such as a line break"
         )));
     }
     // The API shows a UUID as 32 digits, and takes zero for no reference.
     Ok(match hex::FromHex::from_hex(text.replace('-', "")).ok().map(u128::from_be_bytes) {
-        Some(number) => (number != 0).then(|| format!("{number:032x}")),
-        None => (!text.is_empty()).then(|| text.to_owned()),
+        Some(0) => String::new(),
+        Some(number) => format!("{number:032x}"),
+        None => text.to_owned(),
     })
 }
 
@@ -386,23 +377,24 @@ fn metadata_in(row: &Row, column: Option<Column>) -> Result<Metadata, StatementE
     let fits =
         |metadata: &Metadata| serde_json::to_vec(metadata).is_ok_and(|bytes| bytes.len() <= MAX_METADATA_LEN);
     metadata.filter(fits).ok_or_else(|| {
-        error(format!("metadata must be a JSON object of strings with up to {MAX_METADATA_LEN} bytes, as in {{\"invoice\": \"17\"}}"))
+        row.error(format!("metadata must be a JSON object of strings with up to {MAX_METADATA_LEN} bytes, as in {{\"invoice\": \"17\"}}"))
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
+    use statements::statement::{DateOrder, DecimalSign, Spelling};
 
     const HEADER: &str = "id,date,from,to,currency,amount,reference\n";
 
-    fn transfers(text: &[u8]) -> Result<Vec<TransferRow>, String> {
+    fn transfers(text: &[u8], spelling: Spelling) -> Result<Vec<TransferRow>, String> {
         let currencies =
             Currencies::from([("USD".to_owned(), 2), ("XMR".to_owned(), 12), ("JPY".to_owned(), 3)]);
         let now = "2027-01-01T00:00:00Z".parse().unwrap();
-        let (reader, mut problems) =
-            (Reader { currencies: &currencies, spelling: Spelling::default(), now }, Problems::default());
-        let rows = Text::open(&mut std::io::Cursor::new(text))
+        let (reader, mut problems) = (Reader { currencies: &currencies, now }, Problems::default());
+        let rows = Text::open(&mut std::io::Cursor::new(text), spelling)
             .and_then(|mut text| reader.transfers(&mut text, &mut problems));
         let rows = rows.map_err(|error| error.to_string())?;
         problems.check().map(|()| rows).map_err(|error| error.to_string())
@@ -410,14 +402,22 @@ mod tests {
 
     #[test]
     fn a_spreadsheets_file_is_read_exactly_and_ordered_by_date() {
-        let file = b"Export 2025\r\n\r\nAmount;Currency;Transaction ID;Value date;From account;To account;Note\r\n\
-            1.234,50;usd;b;24.03.2025 10:30;Zo\xeb;shop;x\r\n;;;;;;\r\n0,000000000001;XMR;=\"007\";01.03.2025;a;b;\r\n";
+        let file = "Export 2025\r\n\r\nAmount;Currency;Transaction ID;Value date;From account;To account;Note\r\n\
+            1.234,50;usd;b;24.03.2025 10:30;Zoë;shop;x\r\n;;;;;;\r\n0,000000000001;XMR;=\"007\";13.03.2025;a;b;\r\n";
         let show = |row: &TransferRow| {
-            format!("{} {} {} {} {} {}", row.line, row.id, row.value_date, row.from, row.amount, row.currency)
+            format!(
+                "{} {} {} {} {} {}",
+                row.line,
+                row.id(),
+                row.value_date,
+                row.from,
+                row.amount,
+                row.currency
+            )
         };
         assert_eq!(
-            transfers(file).unwrap().iter().map(show).collect::<Vec<_>>(),
-            ["6 007 2025-03-01T00:00:00Z a 1 XMR", "4 b 2025-03-24T10:30:00Z Zoë 123450 USD"]
+            transfers(file.as_bytes(), Spelling::default()).unwrap().iter().map(show).collect::<Vec<_>>(),
+            ["6 007 2025-03-13T00:00:00Z a 1 XMR", "4 b 2025-03-24T10:30:00Z Zoë 123450 USD"]
         );
     }
 
@@ -429,18 +429,65 @@ mod tests {
             ("t,2025-03-01,a,b,USD,,", "no amount"),
             ("t,2025-03-01,a,b,USD,(5),", "above zero"),
             ("t,2025-03-01,a,b,USD,0.005,", "2 decimals"),
-            ("t,2025-03-01,a,b,USD,1,234.50,", "more cells"),
+            ("t,2025-03-01,a,b,USD,1,234.50,", "8 cells"),
+            ("t,2025-03-01,a,b,USD,€100,", "not an amount in the currency USD"),
+            ("t,25-03-15,a,b,USD,1,", "2015-03-25 or 2025-03-15"),
             ("t,2025-03-01,a,b,JPY,1.234,", "--decimal-sign"),
             ("t,2025-03-01,a,b,EUR,1,", "none of the ledger's"),
             ("t,01/02/2025,a,b,USD,1,", "--date-order"),
             ("t,31.12.99,a,b,USD,1,", "four digits"),
             ("t,,a,b,USD,1,", "not a date"),
             ("Total,,,,,1,", "a total"),
-            ("```", "Markdown"),
+            ("```", "remove a note"),
         ] {
-            let error =
-                transfers(format!("{HEADER}first,2025-01-01,a,b,USD,1,\n{row}\n").as_bytes()).unwrap_err();
+            let error = transfers(
+                format!("{HEADER}first,2025-01-01,a,b,USD,1,\n{row}\n").as_bytes(),
+                Spelling::default(),
+            )
+            .unwrap_err();
             assert!(error.contains("line 3: ") && error.contains(cause), "{row}: {error}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_ledger_in_any_regional_spelling_is_read_exactly_or_rejected_until_the_options_name_it(
+            rows in prop::collection::vec((0..7_u32, 1..1_000_i128, 0..1_000_i128, 0..9_000_i32), 1..6),
+            (point, group) in prop::sample::select(&[(".", ","), (".", ""), (".", "'"), (",", "."), (",", ""), (",", "\u{a0}")][..]),
+            (order, date_format) in prop::sample::select(&[
+                (DateOrder::DayFirst, "%d.%m.%Y"), (DateOrder::DayFirst, "%-d/%-m/%y"), (DateOrder::DayFirst, "%d-%b-%y"),
+                (DateOrder::MonthFirst, "%m.%d.%Y"), (DateOrder::MonthFirst, "%-m/%-d/%y"), (DateOrder::MonthFirst, "%B %d, %Y"),
+                (DateOrder::YearFirst, "%y-%m-%d"), (DateOrder::YearFirst, "%Y/%-m/%-d"), (DateOrder::YearFirst, "%Y%m%d"),
+            ][..]),
+            separator in prop::sample::select(&b",;\t"[..]),
+            has_fraction: bool,
+        ) {
+            let mut file = csv::WriterBuilder::new().delimiter(separator).from_writer(Vec::new());
+            file.write_record(HEADER.trim_end().split(',')).unwrap();
+            let mut expected = Vec::new();
+            for (nth, (zeros, digits, fraction, days)) in rows.into_iter().enumerate() {
+                let (whole, fraction) = (digits * 10_i128.pow(zeros), if has_fraction { fraction } else { 0 });
+                let mut amount = whole.to_string();
+                (1..amount.len()).rev().skip(2).step_by(3).for_each(|at| amount.insert_str(at, group));
+                amount.extend(has_fraction.then(|| format!("{point}{fraction:03}")));
+                let date = jiff::civil::date(2001, 1, 1) + jiff::Span::new().days(days);
+                file.write_record([&*nth.to_string(), &*date.strftime(date_format).to_string(), "a", "b", "JPY", &*amount, ""]).unwrap();
+                expected.push((format!("{date}T00:00:00Z"), nth + 2, whole * 1_000 + fraction));
+            }
+            expected.sort();
+            let file = file.into_inner().unwrap();
+            let read = |spelling| {
+                let rows = transfers(&file, spelling);
+                rows.map(|rows| rows.iter().map(|row| (row.value_date.to_string(), row.line, row.amount)).collect::<Vec<_>>())
+            };
+            match read(Spelling::default()) {
+                Ok(rows) => prop_assert_eq!(&rows, &expected),
+                Err(error) => prop_assert!(error.contains("say which one"), "{}", error),
+            }
+            let sign = if point == "." { DecimalSign::Point } else { DecimalSign::Comma };
+            prop_assert_eq!(read(Spelling { decimal_sign: Some(sign), date_order: Some(order), encoding: None }), Ok(expected));
         }
     }
 }

@@ -121,18 +121,18 @@ pub(super) fn transfer(row: &TransferRow) -> String {
         #[serde(skip_serializing_if = "Option::is_none")]
         reference: Option<&'a str>,
         #[serde(skip_serializing_if = "Metadata::is_empty")]
-        metadata: &'a Metadata,
+        metadata: Metadata,
     }
     let transfer = Transfer {
-        transaction_id: &row.id,
+        transaction_id: row.id(),
         value_date: row.value_date.to_string(),
         from_account: &row.from,
         to_account: &row.to,
         amount: format(row.amount, row.decimals),
         currency: &row.currency,
         code: row.code,
-        reference: row.reference.as_deref(),
-        metadata: &row.metadata,
+        reference: row.reference(),
+        metadata: row.metadata(),
     };
     format!("{{\"transfer\":{}}}", serde_json::to_string(&transfer).expect("it has only strings and numbers"))
 }

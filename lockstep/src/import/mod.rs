@@ -22,7 +22,7 @@ use anyhow::{bail, ensure};
 use files::{Currencies, Files, Problems};
 use fix::amount::format;
 use plan::Plan;
-use statements::statement::{DateOrder, DecimalSign, Spelling};
+use statements::statement::SpellingArgs;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
@@ -51,12 +51,11 @@ pub struct ImportArgs {
     /// Check the files against the ledger, and send nothing.
     #[arg(long)]
     dry_run: bool,
-    /// The decimal separator, where a file does not show it.
-    #[arg(long, value_parser = ["point", "comma"])]
-    decimal_sign: Option<String>,
-    /// The order of day and month in dates such as 01/02/2026, where a file does not show it.
-    #[arg(long, value_parser = ["day-first", "month-first"])]
-    date_order: Option<String>,
+    /// Import into accounts that have money from transfers that are not in these files, as after an earlier year's import.
+    #[arg(long)]
+    add_to_balances: bool,
+    #[command(flatten)]
+    spelling: SpellingArgs,
 }
 
 /// Tells the user how the work is going, without mixing that into the result.
@@ -86,7 +85,7 @@ impl ImportArgs {
         let files = Files::read(self, &currencies, node.now(), &mut problems)?;
         problems.check()?;
         let mut plan = Plan::new(&files, &currencies, &terms);
-        let ids: Vec<_> = files.transfers.iter().map(|row| row.id.as_str()).collect();
+        let ids: Vec<_> = files.transfers.iter().map(|row| row.id()).collect();
         node.find_transfers(&ids, &mut |found| plan.handle_transfer(&found, &mut problems))?;
         let names = files.account_names();
         let requests = plan.finish(&node.find_accounts(&names)?, &mut problems)?;
@@ -99,6 +98,19 @@ impl ImportArgs {
             out,
             "to send: {opened} accounts, {limits} limits, {transfers} transfers; {known} transfers were imported before"
         )?;
+        let others = requests.beyond_files(&files);
+        let others = others.first().map(|first| {
+            format!(
+                "{} balances include transfers that are not in the files. The first is {first}",
+                others.len()
+            )
+        });
+        if let Some(others) = others.as_ref().filter(|_| transfers > 0 && !self.add_to_balances) {
+            bail!(
+                "nothing was sent, because {others}. These rows may have been imported already, with ids that a spreadsheet has \
+                 respelt since. If they are new, add --add-to-balances"
+            );
+        }
         if self.dry_run {
             return Ok(writeln!(out, "no row would be rejected; nothing was sent")?);
         }
@@ -117,17 +129,8 @@ impl ImportArgs {
                 differences.len()
             );
         }
-        Ok(writeln!(out, "imported: all {} balances agree with the files", requests.balance_count())?)
-    }
-
-    fn spelling(&self) -> Spelling {
-        let sign = |word: &str| if word == "point" { DecimalSign::Point } else { DecimalSign::Comma };
-        let order =
-            |word: &str| if word == "day-first" { DateOrder::DayFirst } else { DateOrder::MonthFirst };
-        Spelling {
-            decimal_sign: self.decimal_sign.as_deref().map(sign),
-            date_order: self.date_order.as_deref().map(order),
-        }
+        let agreement = || format!("all {} balances agree with the files", requests.balance_count());
+        Ok(writeln!(out, "imported: {}", others.unwrap_or_else(agreement))?)
     }
 }
 
@@ -143,7 +146,7 @@ fn write_sums(out: &mut dyn Write, files: &Files, currencies: &Currencies) -> st
         writeln!(
             out,
             "{currency}: {count} transfers, sum {}, from {first} to {last}",
-            format(sum, currencies[currency])
+            format(sum, currencies[&**currency])
         )?;
     }
     Ok(())

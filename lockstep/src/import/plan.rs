@@ -8,6 +8,7 @@ use exchange_messages::customers::owner_in_name;
 use exchange_messages::strings::is_hidden;
 use fix::amount::format;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 /// Whether these names can be opened depends on more than an import can find out.
 const RESERVED_PREFIXES: [&str; 3] = ["to-", "payments-", "clearing-"];
@@ -89,45 +90,39 @@ pub(super) struct Plan<'a> {
     files: &'a Files,
     currencies: &'a Currencies,
     terms: &'a Check,
-    /// The first row with each id.
-    by_id: BTreeMap<&'a str, &'a TransferRow>,
+    /// The rows, ordered by id and then by line.
+    by_id: Vec<&'a TransferRow>,
     /// The lines of the transfers whose ids the ledger has.
     known_lines: BTreeSet<usize>,
-    /// The rows that repeat an id, each with the line of the other one.
-    repeated: Vec<(&'a TransferRow, usize)>,
 }
 
 impl<'a> Plan<'a> {
     pub(super) fn new(files: &'a Files, currencies: &'a Currencies, terms: &'a Check) -> Self {
-        let (mut by_id, mut repeated) = (BTreeMap::new(), Vec::new());
-        for row in &files.transfers {
-            let first = *by_id.entry(row.id.as_str()).or_insert(row);
-            repeated.extend((first.line != row.line).then_some((row, first.line)));
-        }
-        Self { files, currencies, terms, by_id, known_lines: BTreeSet::new(), repeated }
+        let mut by_id: Vec<_> = files.transfers.iter().collect();
+        by_id.sort_unstable_by_key(|row| (row.id(), row.line));
+        Self { files, currencies, terms, by_id, known_lines: BTreeSet::new() }
     }
 
     /// Notes that the ledger has a row's id. That is fine only if an earlier run has sent the same row.
     pub(super) fn handle_transfer(&mut self, known: &KnownTransfer, problems: &mut Problems) {
-        let Some(row) =
-            self.by_id.get(known.transaction_id.as_str()).filter(|row| self.known_lines.insert(row.line))
-        else {
-            return;
-        };
+        let found =
+            self.by_id.binary_search_by_key(&&*known.transaction_id, |row| row.id()).map(|at| self.by_id[at]);
+        let Some(row) = found.ok().filter(|row| self.known_lines.insert(row.line)) else { return };
         let has_same_legs = matches!(&known.legs[..], [debit, credit]
-            if debit.account == row.from && credit.account == row.to && credit.amount == format(row.amount, row.decimals));
+            if *debit.account == *row.from && *credit.account == *row.to && credit.amount == format(row.amount, row.decimals));
         let is_same = has_same_legs
             && known.status == "done"
-            && known.currency.as_ref() == Some(&row.currency)
+            && known.currency.as_deref() == Some(&*row.currency)
             && known.value_date == Some(row.value_date.as_millisecond())
-            && (known.code, &known.reference, &known.metadata) == (row.code, &row.reference, &row.metadata);
+            && (known.code, known.reference.as_deref(), &known.metadata)
+                == (row.code, row.reference(), &row.metadata());
         if !is_same {
             let user =
                 if known.status == "refused" { "a request that was rejected" } else { "a different request" };
             problems.add(
                 "transfers",
                 row.line,
-                &format!("the id {:?} was used by {user}: give the row another id", row.id),
+                &format!("the id {:?} was used by {user}: give the row another id", row.id()),
             );
         }
     }
@@ -159,11 +154,11 @@ impl<'a> Plan<'a> {
             };
             planned.unwrap_or_else(|cause| problems.add("accounts", row.line, &cause));
         }
-        for (row, other) in &self.repeated {
+        for [other, row] in self.by_id.array_windows().filter(|[other, row]| other.id() == row.id()) {
             problems.add(
                 "transfers",
                 row.line,
-                &format!("line {other} has the id {:?} too: every row needs its own", row.id),
+                &format!("line {} has the id {:?} too: every row needs its own", other.line, row.id()),
             );
         }
         for row in self.files.transfers.iter().filter(|row| !self.known_lines.contains(&row.line)) {
@@ -262,8 +257,8 @@ impl<'a> Requests<'a> {
             (_, Some(highest)) if total > highest => (&row.to, total, "max_balance"),
             _ => {
                 for (name, balance) in [(&row.from, debit), (&row.to, credit)] {
-                    let account = self.accounts.get_mut(name).expect("it was found above");
-                    account.balances.insert(row.currency.clone(), balance);
+                    let account = self.accounts.get_mut(&**name).expect("it was found above");
+                    account.balances.insert(row.currency.to_string(), balance);
                 }
                 self.transfers.push(row);
                 return Ok(());
@@ -275,6 +270,24 @@ impl<'a> Requests<'a> {
             format(reached, row.decimals),
             row.currency
         ))
+    }
+
+    /// Describes each balance that the files' transfers change, and that will not be their sum.
+    pub(super) fn beyond_files(&self, files: &Files) -> Vec<String> {
+        let mut sums = BTreeMap::<_, i128>::new();
+        for row in &files.transfers {
+            for (name, amount) in [(&row.from, -row.amount), (&row.to, row.amount)] {
+                *sums.entry((name, &row.currency, row.decimals)).or_default() += amount;
+            }
+        }
+        let differs = |((name, currency, decimals), sum): ((&Rc<str>, &Rc<str>, u8), i128)| {
+            let balance = self.accounts.get(&**name)?.balance(currency);
+            let [planned, sum] =
+                [balance.available + balance.withheld, sum].map(|units| format(units, decimals));
+            (planned != sum)
+                .then(|| format!("{name:?}, with {planned} {currency} where the files sum to {sum}"))
+        };
+        sums.into_iter().filter_map(differs).collect()
     }
 
     pub(super) fn balance_count(&self) -> usize {

@@ -40,9 +40,9 @@ pub struct StatementArgs {
     /// The start time with its offset, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
     #[arg(long, value_name = "TIME")]
     from: Option<Time>,
-    /// The end time; by default the end of the log.
+    /// The first time that is left out, and thus the next period's `--from`. By default the statement goes to the end of the log.
     #[arg(long, value_name = "TIME")]
-    to: Option<Time>,
+    before: Option<Time>,
     /// Start from the newest snapshot before the start time. This is faster, but does not verify earlier
     /// history.
     #[arg(long, requires = "from")]
@@ -81,8 +81,9 @@ impl StatementArgs {
             None => Limits::default(),
         };
         let from = self.from.map_or(Nanos(0), |time| time.0);
-        let to = self.to.map_or(Nanos(u64::MAX), |time| time.0);
-        ensure!(from <= to, "--from is after --to");
+        let before = self.before.map_or(Nanos(u64::MAX), |time| time.0);
+        ensure!(from < before, "--from must be earlier than --before");
+        let to = if before == Nanos(u64::MAX) { before } else { Nanos(before.0 - 1) };
         let snapshot = if self.from_snapshot { restore_snapshot(&self.log, from, limits)? } else { None };
         let mut replica = match snapshot {
             Some(replica) => replica,

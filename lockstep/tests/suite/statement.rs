@@ -172,10 +172,12 @@ fn every_change_of_a_balance_has_its_cause_and_its_frame() {
 
     // A part of the past begins with the balance before it.
     let since = first["postings"][1]["time"].as_str().unwrap();
-    let part = document(&["1", "USD", log, "--from", since, "--to", since]);
+    let next = first["postings"][2]["time"].as_str().unwrap();
+    let part = document(&["1", "USD", log, "--from", since, "--before", next]);
     assert_eq!(postings(&part), postings(&first)[1..2]);
     assert_eq!([&part["opening"]["balance"], &part["closing"]["balance"]], ["1000.00", "700.00"]);
-    assert_eq!(part["closing"]["behind"], first["postings"][1]["frame"]);
+    let later = document(&["1", "USD", log, "--from", next]);
+    assert_eq!((&later["opening"], postings(&later)), (&part["closing"], postings(&first)[2..].to_vec()));
 
     let text = statement(&["1", "USD", log]);
     let text = String::from_utf8(text.stdout).unwrap();

@@ -7,13 +7,12 @@ use crate::people::{now, open};
 use crate::reconciliation::{
     self, DEFAULT_GRACE_DAYS, Files, History, Outcome, Settings, ledger_file, report,
 };
-use crate::statement::text::Source;
-use crate::statement::{self, DateOrder, DecimalSign, MAX_FILE_LEN, Spelling, Statement, StatementError};
+use crate::statement::text::{Source, open_file};
+use crate::statement::{self, Spelling, SpellingArgs, Statement, StatementError};
 use crate::{reconciler, service};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
-use std::fs::File;
-use std::io::{BufWriter, Cursor, ErrorKind, Read, Write};
+use std::io::{BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -48,28 +47,6 @@ pub(super) struct ReconcileArgs {
     output: Output,
 }
 
-#[derive(Debug, Args)]
-struct SpellingArgs {
-    /// The decimal separator, where a file does not show it.
-    #[arg(long, value_enum)]
-    decimal_sign: Option<DecimalSignArg>,
-    /// The order of day and month in dates such as 01/02/2026, where a file does not show it.
-    #[arg(long, value_enum)]
-    date_order: Option<DateOrderArg>,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum DecimalSignArg {
-    Point,
-    Comma,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum DateOrderArg {
-    DayFirst,
-    MonthFirst,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
     Text,
@@ -77,42 +54,19 @@ enum Output {
     Csv,
 }
 
-impl SpellingArgs {
-    fn spelling(&self) -> Spelling {
-        let decimal_sign = self.decimal_sign.map(|sign| match sign {
-            DecimalSignArg::Point => DecimalSign::Point,
-            DecimalSignArg::Comma => DecimalSign::Comma,
-        });
-        let date_order = self.date_order.map(|order| match order {
-            DateOrderArg::DayFirst => DateOrder::DayFirst,
-            DateOrderArg::MonthFirst => DateOrder::MonthFirst,
-        });
-        Spelling { decimal_sign, date_order }
-    }
-}
-
-/// Reads a file as a stream. A pipe cannot be read twice, so it is held in memory.
 fn read_file<T>(
     path: &Path,
-    read: impl FnOnce(&mut dyn Source) -> Result<T, StatementError>,
+    options: &SpellingArgs,
+    read: fn(&mut dyn Source, Spelling) -> Result<T, StatementError>,
 ) -> anyhow::Result<T> {
-    let unreadable = || format!("cannot read {}", path.display());
-    let mut file = File::open(path).with_context(unreadable)?;
-    let result = if file.metadata().with_context(unreadable)?.is_file() {
-        read(&mut file)
-    } else {
-        let mut bytes = Vec::new();
-        file.take(MAX_FILE_LEN + 1).read_to_end(&mut bytes).with_context(unreadable)?;
-        read(&mut Cursor::new(bytes))
-    };
+    let result = open_file(path).and_then(|mut source| read(&mut *source, options.of(path)));
     result.with_context(|| path.display().to_string())
 }
 
 pub(super) fn run(args: &ReconcileArgs) -> anyhow::Result<ExitCode> {
-    let spelling = args.spelling.spelling();
     let mut statements = Vec::new();
     for path in &args.files {
-        statements.extend(read_file(path, |source| statement::read(source, spelling))?);
+        statements.extend(read_file(path, &args.spelling, statement::read)?);
     }
     let outcome = match (&args.config, &args.ledger) {
         (config, _) if args.fetch => {
@@ -124,7 +78,7 @@ pub(super) fn run(args: &ReconcileArgs) -> anyhow::Result<ExitCode> {
             reconciler::reconcile(&mut connection, &Files::new(statements), None, &settings, now())?
         }
         (None, Some(path)) => {
-            let entries = read_file(path, |source| ledger_file::read(source, spelling))?;
+            let entries = read_file(path, &args.spelling, ledger_file::read)?;
             let settings = Settings { grace_days: args.days, ..Settings::default() };
             reconciliation::reconcile(&entries, &Files::new(statements), History::default(), &settings).0
         }

@@ -100,6 +100,11 @@ fn an_interrupted_import_continues(books: &Books) {
         let (is_done, said) = books.import(rows);
         assert!(is_done && said.contains(summary) && said.contains("all 3 balances agree"), "{said}");
     }
+    let respelt = "FEBRUARY,2025-02-10,equity,users:ann,100,USD,,,\n";
+    books.assert_rejects(
+        respelt,
+        &["\"equity\", with -195.000000 USD where the files sum to -100.000000", "--add-to-balances"],
+    );
     books.assert_rejects(&HISTORY.replace("2025-02-10", "2025-02-11"), &["line 3: the id \"february\""]);
     assert_eq!(
         [END_OF_MARCH, "at=2025-03-31", "basis=value_date&at=2025-02-09", ""].map(|query| books.ann(query)),
@@ -171,7 +176,7 @@ fn the_history_and_the_statement_agree(books: &Books) {
 
     let configuration = books.cluster.cluster.configuration();
     let log = configuration.data_of(configuration.node("logger-1").unwrap()).join("log");
-    let period = "--by-value-date --from 2025-03-01T00:00:00Z --to 2025-03-31T23:59:59Z --json";
+    let period = "--by-value-date --from 2025-03-01T00:00:00Z --before 2025-04-01T00:00:00Z --json";
     let statement: Value =
         serde_json::from_str(&books.console(&format!("statement users:ann USD {} {period}", log.display())))
             .unwrap();

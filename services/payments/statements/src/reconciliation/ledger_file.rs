@@ -37,14 +37,12 @@ const KINDS: [(&str, LineKind); 9] = [
 /// # Errors
 /// A column is missing, or a value is malformed.
 pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Entry>, StatementError> {
-    let mut text = Text::open(source)?;
+    let mut text = Text::open(source, spelling)?;
     let table = Table::find(&text, &[ID, KIND, AMOUNT, CURRENCY, DATE]).ok_or_else(|| {
         StatementError::new("the ledger needs the columns id, kind, amount, currency and date; references and fee are optional")
     })?;
     let [id, kind, amount, currency, date, references, fee] =
         [ID, KIND, AMOUNT, CURRENCY, DATE, REFERENCES, FEE].map(|names| table.column(names));
-    let conventions =
-        table.conventions(&mut text, spelling, &[amount, fee], |row| row.currency(currency).ok(), &[date])?;
     let read = |row: &Row| {
         let error = |cause| StatementError::at(row.line, cause);
         let name = row.text(kind).to_lowercase();
@@ -59,10 +57,10 @@ pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Entry>, S
             in_balance: None,
             id: row.reference(id)?.to_owned(),
             kind,
-            amount: row.required_amount(amount, currency, conventions)?,
+            amount: row.required_amount(amount, currency)?,
             currency,
-            fee: if has_fee { Some(row.amount(fee, currency, conventions)?) } else { None },
-            date: row.date(date, conventions)?,
+            fee: if has_fee { Some(row.amount(fee, currency)?) } else { None },
+            date: row.date(date)?,
             sent_on: None,
             references: row.reference(references)?.split_whitespace().map(str::to_owned).collect(),
             state: EntryState::Booked,

@@ -1,8 +1,7 @@
 //! Parses Adyen's settlement details report (CSV). A batch ends by paying out its balance, so the lines of a
 //! complete batch sum to zero.
 
-use super::spelling::Spelling;
-use super::table::{Column, Conventions, Names, Row, Table};
+use super::table::{Column, Names, Row, Table};
 use super::text::Text;
 use super::{
     Amount, Balance, Currency, Format, Line, LineKind, References, Statement, StatementError, StatementNumber,
@@ -63,11 +62,7 @@ struct Columns {
 }
 
 /// Reads the rows: a statement for each account, batch and currency.
-pub(super) fn read(
-    text: &mut Text<'_>,
-    table: &Table,
-    spelling: Spelling,
-) -> Result<Vec<Statement>, StatementError> {
+pub(super) fn read(text: &mut Text<'_>, table: &Table) -> Result<Vec<Statement>, StatementError> {
     let [psp_reference, modification] = [PSP_REFERENCE, MODIFICATION].map(|names| table.column(names));
     let columns = Columns {
         psp_reference,
@@ -88,22 +83,11 @@ pub(super) fn read(
     };
     let net_currency = table.column(NET_CURRENCY);
     let [account, batch] = [ACCOUNT, BATCH].map(|names| table.column(names));
-    let amounts = [&columns.gross[..], &columns.net, &columns.fees].concat();
-    let conventions = table.conventions(
-        text,
-        spelling,
-        &amounts,
-        |row| Currency::from_code(row.text(net_currency)),
-        &[columns.created],
-    )?;
     let mut batches: BTreeMap<(String, String, Currency), Vec<Line>> = BTreeMap::new();
     table.for_each_row(text, |row| {
-        if row.text(columns.kind).is_empty() && row.text(net_currency).is_empty() {
-            return Ok(());
-        }
         let currency = row.currency(net_currency)?;
         let key = (row.text(account).to_owned(), row.text(batch).to_owned(), currency);
-        batches.entry(key).or_default().push(line(row, currency, &columns, conventions)?);
+        batches.entry(key).or_default().push(line(row, currency, &columns)?);
         Ok(())
     })?;
     if batches.is_empty() {
@@ -136,21 +120,14 @@ fn statement(account: String, batch: &str, currency: Currency, lines: Vec<Line>)
     }
 }
 
-fn line(
-    row: &Row,
-    currency: Currency,
-    columns: &Columns,
-    conventions: Conventions,
-) -> Result<Line, StatementError> {
+fn line(row: &Row, currency: Currency, columns: &Columns) -> Result<Line, StatementError> {
     let difference = |[credit, debit]: [Option<Column>; 2], currency| {
-        Ok::<_, StatementError>(
-            row.amount(credit, currency, conventions)? - row.amount(debit, currency, conventions)?,
-        )
+        Ok::<_, StatementError>(row.amount(credit, currency)? - row.amount(debit, currency)?)
     };
     let net = difference(columns.net, currency)?;
     let mut fee = Amount::ZERO;
     for column in columns.fees {
-        fee += row.amount(column, currency, conventions)?;
+        fee += row.amount(column, currency)?;
     }
     let kind = kind(row.text(columns.kind));
     let mut original = None;
@@ -178,7 +155,7 @@ fn line(
     let method = row.text(columns.method);
     Ok(Line {
         position: row.line,
-        date: row.date(columns.created, conventions)?,
+        date: row.date(columns.created)?,
         kind,
         net,
         fee,

@@ -29,7 +29,7 @@ use std::fmt::{self, Write as _};
 use std::io;
 use text::{Source, Text};
 
-pub use spelling::{DateOrder, DecimalSign, Spelling};
+pub use spelling::{DateOrder, DecimalSign, Spelling, SpellingArgs};
 
 /// The maximum file size in bytes, enough for about six million camt.053 entries.
 pub const MAX_FILE_LEN: u64 = 4 << 30;
@@ -67,13 +67,21 @@ impl From<io::Error> for StatementError {
 
 impl StatementError {
     /// An error of the whole file.
-    pub(crate) fn new(cause: impl Into<String>) -> Self {
+    pub fn new(cause: impl Into<String>) -> Self {
         Self { line: None, cause: cause.into() }
     }
 
     /// An error in this line.
     pub(crate) fn at(line: usize, cause: impl Into<String>) -> Self {
-        Self { line: Some(line), cause: cause.into() }
+        let mut cause = cause.into();
+        // A cause quotes a cell, which can be huge. The remedy is at its end.
+        if cause.len() > 600 {
+            cause.replace_range(
+                cause.floor_char_boundary(200)..cause.floor_char_boundary(cause.len() - 300),
+                "…",
+            );
+        }
+        Self { line: Some(line), cause }
     }
 }
 
@@ -354,17 +362,17 @@ impl Statement {
 /// # Errors
 /// The file has an unknown format, is truncated, or does not add up. The error gives the line and the remedy.
 pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Statement>, StatementError> {
-    let text = &mut Text::open(source)?;
+    let text = &mut Text::open(source, spelling)?;
     let statements = if text.head().starts_with('<') {
         camt053::read(text)?
     } else if bai2::is_bai2(text.head()) {
-        bai2::read(text)?
+        bai2::read(text.allow_windows_1252()?)?
     } else if mt940::is_mt940(text.head()) {
-        mt940::read(text)?
+        mt940::read(text.allow_windows_1252()?)?
     } else if let Some(table) = stripe::table(text) {
-        stripe::read(text, &table, spelling)?
+        stripe::read(text, &table.of_provider())?
     } else if let Some(table) = adyen::table(text) {
-        adyen::read(text, &table, spelling)?
+        adyen::read(text, &table.of_provider())?
     } else {
         return Err(unknown_format(text.head()));
     };

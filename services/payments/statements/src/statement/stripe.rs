@@ -2,8 +2,7 @@
 //! change from activity", "Payout reconciliation" and "Payouts". These files list only changes, with no
 //! opening or closing balance.
 
-use super::spelling::Spelling;
-use super::table::{Column, Conventions, Names, Row, Table};
+use super::table::{Column, Names, Row, Table};
 use super::text::Text;
 use super::{Amount, Currency, Format, Line, LineKind, PayOutName, References, Statement, StatementError};
 use std::collections::BTreeMap;
@@ -101,11 +100,7 @@ struct Columns {
 }
 
 /// Reads the rows: a statement for each account and currency.
-pub(super) fn read(
-    text: &mut Text<'_>,
-    table: &Table,
-    spelling: Spelling,
-) -> Result<Vec<Statement>, StatementError> {
+pub(super) fn read(text: &mut Text<'_>, table: &Table) -> Result<Vec<Statement>, StatementError> {
     let mut references: Vec<Column> = IDS.iter().filter_map(|names| table.column(names)).collect();
     references.extend(table.columns_with("metadata"));
     let columns = Columns {
@@ -125,18 +120,8 @@ pub(super) fn read(
         lists_pay_outs: table.column(EFFECTIVE).is_some(),
     };
     let account = table.column(ACCOUNT);
-    let conventions = table.conventions(
-        text,
-        spelling,
-        &[columns.gross, columns.fee, columns.net],
-        |row| Currency::from_code(row.text(columns.currency)),
-        &[columns.created, columns.pay_out_date],
-    )?;
     let mut lines: BTreeMap<(String, Currency), Vec<Line>> = BTreeMap::new();
     table.for_each_row(text, |row| {
-        if row.text(columns.id).is_empty() && row.text(columns.currency).is_empty() {
-            return Ok(());
-        }
         if SOURCE_PREFIXES.iter().any(|prefix| row.text(columns.id).starts_with(prefix)) {
             return Err(StatementError::at(
                 row.line,
@@ -146,7 +131,7 @@ pub(super) fn read(
         }
         let currency = row.currency(columns.currency)?;
         let account = if row.text(account).is_empty() { OWN_ACCOUNT } else { row.text(account) };
-        let line = line(row, currency, &columns, conventions)?;
+        let line = line(row, currency, &columns)?;
         lines.entry((account.to_owned(), currency)).or_default().push(line);
         Ok(())
     })?;
@@ -186,15 +171,10 @@ pub(super) fn original(
     (currency != settled_in).then_some((amount, currency))
 }
 
-fn line(
-    row: &Row,
-    currency: Currency,
-    columns: &Columns,
-    conventions: Conventions,
-) -> Result<Line, StatementError> {
+fn line(row: &Row, currency: Currency, columns: &Columns) -> Result<Line, StatementError> {
     let description = row.text(columns.description).to_owned();
     let kind = kind(row.text(columns.kind), &description);
-    let (gross, fee) = amounts(row, kind, currency, columns, conventions)?;
+    let (gross, fee) = amounts(row, kind, currency, columns)?;
     let mut references = References::default();
     for column in &columns.references {
         references.add(row.reference(Some(*column))?);
@@ -202,7 +182,7 @@ fn line(
     let mut converted = None;
     if !row.text(columns.customer_currency).is_empty() && !row.text(columns.customer_amount).is_empty() {
         let paid_in = row.currency(columns.customer_currency)?;
-        let paid = row.amount(columns.customer_amount, paid_in, conventions)?;
+        let paid = row.amount(columns.customer_amount, paid_in)?;
         converted = original(paid, paid_in, gross, currency);
     }
     let mut pay_out = None;
@@ -210,12 +190,12 @@ fn line(
     // row of the pay-out itself, which has the same pay-out id but must not count towards that sum.
     if kind != LineKind::PayOut && !row.text(columns.pay_out).is_empty() {
         let has_date = !row.text(columns.pay_out_date).is_empty();
-        let date = has_date.then(|| row.date(columns.pay_out_date, conventions)).transpose()?;
+        let date = has_date.then(|| row.date(columns.pay_out_date)).transpose()?;
         pay_out = Some(Box::new(PayOutName { id: row.text(columns.pay_out).to_owned(), date }));
     }
     Ok(Line {
         position: row.line,
-        date: row.date(columns.created, conventions)?,
+        date: row.date(columns.created)?,
         kind,
         net: gross - fee,
         fee,
@@ -234,9 +214,8 @@ fn amounts(
     kind: LineKind,
     currency: Currency,
     columns: &Columns,
-    conventions: Conventions,
 ) -> Result<(Amount, Amount), StatementError> {
-    let amount = |column| row.amount(column, currency, conventions);
+    let amount = |column| row.amount(column, currency);
     let (gross, fee, net) = (amount(columns.gross)?, amount(columns.fee)?, amount(columns.net)?);
     if gross - fee != net && !(columns.lists_pay_outs && gross + fee == net) {
         let [gross, fee, net] = [gross, fee, net].map(|amount| amount.to_text(currency));

@@ -1,10 +1,8 @@
-//! A tolerant CSV reader for files that providers export or spreadsheets re-save. It accepts several
-//! separators, rows above the header, any column order, and blank rows.
+//! Reads CSV as providers export it and spreadsheets save it. The header gives the separator and the number of
+//! columns. Titles above it and empty rows are skipped, but nothing that looks like data.
 
-use super::spelling::{
-    self, Cell, DateOrder, DateOrderFinder, DecimalSign, DecimalSignFinder, Spelling, clean,
-};
-use super::text::Text;
+use super::spelling::{self, DecimalSign, Spelling, clean};
+use super::text::{MAX_LINE_LEN, Text};
 use super::{Amount, Currency, StatementError};
 use csv::{ReaderBuilder, StringRecord};
 use jiff::civil::Date;
@@ -14,6 +12,8 @@ use std::io::Read;
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// How many leading rows are searched for the header.
 const HEADER_ROWS: usize = 50;
+/// A row above the header with this many filled cells is data. A title has a name and at most a value.
+const CELLS_OF_DATA: usize = 3;
 /// A sentinel row appended to the input to detect truncation: an unclosed quote absorbs it into the last
 /// cell. Valid files never contain this character.
 const END_MARK: &str = "\0";
@@ -26,6 +26,8 @@ pub type Names = &'static [&'static str];
 pub struct Table {
     columns: Vec<String>,
     separator: u8,
+    /// Whether the format's specification says that numbers have a decimal point.
+    has_decimal_points: bool,
 }
 
 /// A row with its line in the file.
@@ -34,6 +36,8 @@ pub struct Row {
     /// The line in which it begins.
     pub line: usize,
     cells: StringRecord,
+    spelling: Spelling,
+    has_decimal_points: bool,
 }
 
 /// Reduces a column title to lower-case letters and digits, since case, spacing and punctuation differ
@@ -58,11 +62,17 @@ impl Table {
             let columns = rows.find(|titles: &Vec<String>| {
                 required.iter().all(|names| titles.iter().any(|title| names.contains(&title.as_str())))
             })?;
-            Some(Self { columns, separator })
+            Some(Self { columns, separator, has_decimal_points: false })
         })
     }
 
-    /// Calls `visit` with each row below the header.
+    /// Marks a provider's report, in which `1.250` has a decimal point. That no longer holds if a spreadsheet has
+    /// saved it with another separator.
+    pub(super) fn of_provider(self) -> Self {
+        Self { has_decimal_points: self.separator == b',', ..self }
+    }
+
+    /// Calls `visit` with each row below the header. Returns a description of how the file was read.
     ///
     /// # Errors
     /// `visit` fails, a row is malformed, or the last row is truncated.
@@ -70,32 +80,50 @@ impl Table {
         &self,
         text: &mut Text<'_>,
         mut visit: impl FnMut(&Row) -> Result<(), StatementError>,
-    ) -> Result<(), StatementError> {
-        let cut_off =
-            |line| StatementError::at(line, "the file ends within this row, it was cut off: get it again");
-        let end = format!("\n{END_MARK}");
-        let mut records = reader(text.reader()?.chain(end.as_bytes()), self.separator);
-        let mut row = Row { line: 0, cells: StringRecord::new() };
-        let (mut is_below_header, mut previous_len, mut short_row) = (false, self.columns.len(), None);
-        while records.read_record(&mut row.cells).map_err(csv_error)? {
+    ) -> Result<String, StatementError> {
+        let (spelling, encoding, end) = (text.spelling, text.encoding_name(), format!("\n{END_MARK}"));
+        let mut records = reader(text.reader()?.chain(end.as_bytes()).take(MAX_LINE_LEN), self.separator);
+        let mut row = Row {
+            line: 0,
+            cells: StringRecord::new(),
+            spelling,
+            has_decimal_points: self.has_decimal_points,
+        };
+        let (mut header, mut titles, columns) = (None, Vec::new(), self.columns.len());
+        loop {
+            let has_row = records.read_record(&mut row.cells).map_err(csv_error)?;
             let line = row.cells.position().map_or(0, csv::Position::line);
             row.line = usize::try_from(line).unwrap_or(usize::MAX);
-            if row.cells.as_slice() == END_MARK {
+            let filled = row.cells.iter().filter(|cell| !cell.trim().is_empty()).count();
+            if !has_row || records.get_ref().limit() == 0 {
+                return Err(
+                    row.error("this row is longer than a megabyte: look for a quote that is not closed")
+                );
+            } else if row.cells.as_slice() == END_MARK {
                 break;
             } else if row.cells.as_slice().ends_with(END_MARK) {
-                return Err(cut_off(row.line));
+                return Err(
+                    row.error("a quote is not closed, or the file was cut off within this row: get it again")
+                );
             } else if row.cells.iter().map(normalize).eq(self.columns.iter().map(String::as_str)) {
-                is_below_header = true;
-            } else if is_below_header && row.cells.iter().any(|cell| !cell.trim().is_empty()) {
-                short_row = (row.cells.len() < previous_len).then_some(row.line);
-                previous_len = row.cells.len();
+                header = header.or(Some(row.line));
+            } else if filled > 0 && header.is_none() {
+                if filled >= CELLS_OF_DATA.min(columns) {
+                    return Err(row.error("this row looks like data, but stands above the header: move the header up, or remove the row"));
+                }
+                titles.push(format!(", without line {line} ({:.40})", row.cells.as_slice()));
+            } else if filled > 0 && row.cells.len() != columns {
+                return Err(row.error(format!(
+                    "this row has {} cells, and the header {columns}: put quotes around a cell that contains the separator, remove a note, \
+                     or get the file again if it was cut off",
+                    row.cells.len()
+                )));
+            } else if filled > 0 {
                 visit(&row)?;
             }
+            records.get_mut().set_limit(MAX_LINE_LEN);
         }
-        match short_row {
-            Some(line) if !records.get_ref().get_ref().0.is_at_line_start() => Err(cut_off(line)),
-            _ => Ok(()),
-        }
+        Ok(format!("{encoding}, separated by {:?}{}", char::from(self.separator), titles.concat()))
     }
 
     /// The first column with one of these names.
@@ -111,37 +139,15 @@ impl Table {
         &self.columns
     }
 
+    /// The columns after the last one with a title.
+    pub fn untitled_columns(&self) -> impl Iterator<Item = Column> {
+        (0..self.columns.len()).rev().take_while(|index| self.columns[*index].is_empty()).map(Column)
+    }
+
     /// The columns whose normalised title contains `part`.
     pub fn columns_with<'a>(&'a self, part: &'a str) -> impl Iterator<Item = Column> + 'a {
         let columns = self.columns.iter().enumerate();
         columns.filter(move |(_, column)| column.contains(part)).map(|(index, _)| Column(index))
-    }
-
-    /// Infers the file's decimal separator and date order from the given columns, unless `spelling` specifies
-    /// them.
-    ///
-    /// # Errors
-    /// The values are ambiguous or contradictory, and `spelling` does not settle the format.
-    pub fn conventions(
-        &self,
-        text: &mut Text<'_>,
-        spelling: Spelling,
-        amounts: &[Option<Column>],
-        currency: impl Fn(&Row) -> Option<Currency>,
-        dates: &[Option<Column>],
-    ) -> Result<Conventions, StatementError> {
-        let (mut signs, mut orders) = (DecimalSignFinder::default(), DateOrderFinder::default());
-        let amounts = if spelling.decimal_sign.is_some() { &[] } else { amounts };
-        let dates = if spelling.date_order.is_some() { &[] } else { dates };
-        self.for_each_row(text, |row| {
-            let currency = currency(row);
-            amounts.iter().flatten().try_for_each(|column| signs.add(row.cell(*column, currency)))?;
-            dates.iter().flatten().try_for_each(|column| orders.add(row.cell(*column, None)))
-        })?;
-        Ok(Conventions {
-            decimal_sign: spelling.decimal_sign.map_or_else(|| signs.finish(), Ok)?,
-            date_order: spelling.date_order.map_or_else(|| orders.finish(), Ok)?,
-        })
     }
 }
 
@@ -157,21 +163,10 @@ fn csv_error(error: csv::Error) -> StatementError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Column(usize);
 
-/// How a file writes numbers and dates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Conventions {
-    decimal_sign: DecimalSign,
-    date_order: DateOrder,
-}
-
 impl Row {
-    fn cell(&self, column: Column, currency: Option<Currency>) -> Cell<'_> {
-        Cell { line: self.line, text: self.cells.get(column.0).unwrap_or_default(), currency }
-    }
-
-    /// All cells as they are written, including any beyond the header's columns.
-    pub fn cells(&self) -> impl Iterator<Item = &str> {
-        self.cells.iter()
+    /// An error in this row.
+    pub fn error(&self, cause: impl Into<String>) -> StatementError {
+        StatementError::at(self.line, cause)
     }
 
     /// The text in a column; empty if there is none.
@@ -201,14 +196,11 @@ impl Row {
     ///
     /// # Errors
     /// The cell is not a valid amount.
-    pub fn amount(
-        &self,
-        column: Option<Column>,
-        currency: Currency,
-        conventions: Conventions,
-    ) -> Result<Amount, StatementError> {
-        let Some(column) = column else { return Ok(Amount::ZERO) };
-        spelling::parse_amount(self.cell(column, Some(currency)), conventions.decimal_sign)
+    pub fn amount(&self, column: Option<Column>, currency: Currency) -> Result<Amount, StatementError> {
+        let Some(plain) = self.decimal(column, currency.code(), currency.digits())? else {
+            return Ok(Amount::ZERO);
+        };
+        Amount::parse(&plain).map_err(|error| self.error(format!("{:?}: {error}", self.text(column))))
     }
 
     /// The amount in a column that every row must fill.
@@ -219,57 +211,46 @@ impl Row {
         &self,
         column: Option<Column>,
         currency: Currency,
-        conventions: Conventions,
     ) -> Result<Amount, StatementError> {
         if spelling::is_blank(self.text(column)) {
-            return Err(StatementError::at(
-                self.line,
-                "this row has no amount: fill it in, or remove the row",
-            ));
+            return Err(self.error("this row has no amount: fill it in, or remove the row"));
         }
-        self.amount(column, currency, conventions)
+        self.amount(column, currency)
     }
 
     /// The number in a column in the form `-1234.56`, for a currency with any number of `decimals`. The cell may
-    /// contain the code of `currency`. Returns `None` if the column is absent or the cell is empty.
+    /// contain the code or the symbol of `currency`. Returns `None` if the column is absent or the cell is empty.
     ///
     /// # Errors
-    /// The cell is not a number.
+    /// The cell is not a number, or can be read in two ways.
     pub fn decimal(
         &self,
         column: Option<Column>,
-        currency: Option<Currency>,
+        currency: &str,
         decimals: usize,
-        conventions: Conventions,
     ) -> Result<Option<String>, StatementError> {
-        let cell =
-            column.map(|column| self.cell(column, currency)).filter(|cell| !clean(cell.text).is_empty());
-        cell.map(|cell| spelling::parse_decimal(cell, conventions.decimal_sign, decimals)).transpose()
+        let text = self.text(column);
+        let is_as_specified = self.has_decimal_points && text.matches(['.', ',']).eq(["."]);
+        let sign = self.spelling.decimal_sign.or(is_as_specified.then_some(DecimalSign::Point));
+        let number =
+            (!spelling::is_blank(text)).then(|| spelling::parse_decimal(text, sign, (currency, decimals)));
+        number.transpose().map_err(|cause| self.error(cause))
     }
 
     /// The date in a column, with its time of day if it has one.
     ///
     /// # Errors
-    /// The cell is not a valid date or time.
-    pub fn time(
-        &self,
-        column: Option<Column>,
-        conventions: Conventions,
-    ) -> Result<jiff::Timestamp, StatementError> {
-        spelling::parse_time(
-            Cell { line: self.line, text: self.text(column), currency: None },
-            conventions.date_order,
-        )
+    /// The cell is not a valid date or time, or can be read in two ways.
+    pub fn time(&self, column: Option<Column>) -> Result<jiff::Timestamp, StatementError> {
+        spelling::parse_time(self.text(column), self.spelling.date_order).map_err(|cause| self.error(cause))
     }
 
     /// The date in a column.
     ///
     /// # Errors
-    /// The cell is not a valid date.
-    pub fn date(&self, column: Option<Column>, conventions: Conventions) -> Result<Date, StatementError> {
-        let cell = column
-            .map_or(Cell { line: self.line, text: "", currency: None }, |column| self.cell(column, None));
-        spelling::parse_date(cell, conventions.date_order)
+    /// The cell is not a valid date, or can be read in two ways.
+    pub fn date(&self, column: Option<Column>) -> Result<Date, StatementError> {
+        spelling::parse_date(self.text(column), self.spelling.date_order).map_err(|cause| self.error(cause))
     }
 
     /// The currency in a column.
@@ -297,7 +278,7 @@ mod tests {
 
     fn rows(text: &str) -> Result<Vec<[String; 2]>, StatementError> {
         let mut source = std::io::Cursor::new(text);
-        let mut text = Text::open(&mut source)?;
+        let mut text = Text::open(&mut source, Spelling::default())?;
         let table = Table::find(&text, REQUIRED).ok_or(StatementError::new("no table"))?;
         let columns = [table.column(&["id"]), table.column(&["amount"])];
         let mut rows = Vec::new();
@@ -328,6 +309,18 @@ mod tests {
         for text in ["id,amount\na,1\nb", "id,amount\na,1\n\"b", "id,amount\na,1\n\"b\nc,2\n"] {
             let error = rows(text).expect_err(text);
             assert!(error.line == Some(3) && error.cause.contains("cut off"), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_row_that_does_not_fit_the_header_is_rejected() {
+        for (text, cause) in [
+            ("a,1\nid,amount\nb,2\n".to_owned(), "line 1: this row looks like data"),
+            ("id,amount,note\na,1,234.50,\n".to_owned(), "line 2: this row has 4 cells, and the header 3"),
+            (format!("id,amount\n{},1\n", "x".repeat(5_000_000)), "line 2: this row is longer"),
+        ] {
+            let error = rows(&text).expect_err(cause).to_string();
+            assert!(error.starts_with(cause), "{error}");
         }
     }
 }

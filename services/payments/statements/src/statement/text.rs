@@ -1,8 +1,11 @@
-//! Decodes a file to UTF-8 text: detects its encoding, strips byte order marks, and normalises line endings.
+//! Decodes a file to UTF-8 text, and normalises line endings. The encoding is that of a byte order mark, the user's
+//! option or an XML declaration, and otherwise UTF-8.
 
-use super::{MAX_FILE_LEN, StatementError};
-use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use super::{MAX_FILE_LEN, Spelling, StatementError};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
+use std::fs::File;
 use std::io::{self, BufRead, Read, Seek, SeekFrom};
+use std::path::Path;
 
 /// The magic bytes of common binary formats, each with advice for the user.
 const NO_TEXT: [(&[u8], &str); 5] = [
@@ -12,46 +15,69 @@ const NO_TEXT: [(&[u8], &str); 5] = [
     (b"7z\xbc\xaf", "this is a compressed file (7z): unpack it first"),
     (b"Rar!", "this is a compressed file (RAR): unpack it first"),
 ];
-/// How many leading bytes are examined for UTF-16 or an XML encoding declaration.
-const SAMPLE_LEN: usize = 4096;
+/// The longest row of CSV, and the longest line of MT940 and BAI2.
+pub(super) const MAX_LINE_LEN: u64 = 1 << 20;
 /// How many bytes are read at a time.
 const BLOCK_LEN: u64 = 64 << 10;
 /// How many leading bytes of text are used to detect the statement format.
-const HEAD_LEN: usize = 256 << 10;
+const HEAD_LEN: u64 = 256 << 10;
 
-/// A seekable input. Detecting the encoding and the number format each takes an extra pass over the whole
-/// file.
+/// An input whose beginning can be read again, once that has shown its format.
 pub trait Source: Read + Seek {}
 
 impl<T: Read + Seek> Source for T {}
 
+/// Opens a file. A pipe cannot be read twice, so it is held in memory.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn open_file(path: &Path) -> Result<Box<dyn Source>, StatementError> {
+    let (file, mut bytes) = (File::open(path)?, Vec::new());
+    if file.metadata()?.is_file() {
+        return Ok(Box::new(file));
+    }
+    file.take(MAX_FILE_LEN + 1).read_to_end(&mut bytes)?;
+    Ok(Box::new(io::Cursor::new(bytes)))
+}
+
 /// A file whose encoding is known. It is read as a stream, and never held in memory.
 pub struct Text<'a> {
     source: &'a mut dyn Source,
-    encoding: &'static Encoding,
+    /// `None` if nothing names the encoding.
+    encoding: Option<&'static Encoding>,
+    pub(super) spelling: Spelling,
     head: String,
 }
 
 impl<'a> Text<'a> {
-    /// Finds the encoding of a file.
+    /// Reads the beginning of a file.
     ///
     /// # Errors
     /// The file is empty, too long, not text, or cannot be read.
-    pub fn open(source: &'a mut dyn Source) -> Result<Self, StatementError> {
+    pub fn open(source: &'a mut dyn Source, spelling: Spelling) -> Result<Self, StatementError> {
         if source.seek(SeekFrom::End(0))? > MAX_FILE_LEN {
             let most = MAX_FILE_LEN >> 30;
             return Err(StatementError::new(format!("the file is longer than {most} GiB: split it")));
         }
         source.rewind()?;
         let mut sample = Vec::new();
-        read_block(source, &mut sample)?;
+        source.take(HEAD_LEN).read_to_end(&mut sample)?;
         reject_binary(&sample)?;
-        let encoding = encoding(&sample, source)?;
-        let mut text = Self { source, encoding, head: String::new() };
-        let mut head = String::new();
-        let mut reader = text.reader()?;
-        while head.len() < HEAD_LEN && reader.refill()? {
-            head.push_str(if head.is_empty() { reader.text.trim_start() } else { &reader.text });
+        let encoding = Encoding::for_bom(&sample)
+            .map(|(marked, _)| marked)
+            .or(spelling.encoding)
+            .or_else(|| declared(&sample));
+        let head = encoding
+            .unwrap_or(UTF_8)
+            .decode(&sample)
+            .0
+            .trim_start_matches('\u{feff}')
+            .trim_start()
+            .replace('\r', "\n");
+        if head.contains('\0') {
+            return Err(not_text(
+                1 + count_line_breaks(sample.split(|byte| *byte == 0).next().unwrap_or(&[])),
+            ));
         }
         if head.is_empty() {
             return Err(StatementError::new("the file is empty"));
@@ -62,8 +88,20 @@ impl<'a> Text<'a> {
                 "this is a web page and no statement: log in again and repeat the download",
             ));
         }
-        text.head = head;
-        Ok(text)
+        Ok(Self { source, encoding, spelling, head })
+    }
+
+    /// For MT940 and BAI2, which declare no encoding and are read unattended. A statistical detector could choose
+    /// another code page for a file that was read before, and its stored hash would no longer show the duplicate.
+    pub(super) fn allow_windows_1252(&mut self) -> Result<&mut Self, StatementError> {
+        if self.encoding.is_none() && io::copy(&mut self.reader()?, &mut io::sink()).is_err() {
+            self.encoding = Some(WINDOWS_1252);
+        }
+        Ok(self)
+    }
+
+    pub(super) fn encoding_name(&self) -> &'static str {
+        self.encoding.unwrap_or(UTF_8).name()
     }
 
     /// The beginning of the text, without leading blanks.
@@ -80,7 +118,7 @@ impl<'a> Text<'a> {
         self.source.rewind()?;
         Ok(TextReader {
             source: self.source,
-            decoder: Some(self.encoding.new_decoder_with_bom_removal()),
+            decoder: Some(self.encoding.unwrap_or(UTF_8).new_decoder_with_bom_removal()),
             bytes: Vec::new(),
             text: String::new(),
             consumed: 0,
@@ -96,8 +134,14 @@ impl<'a> Text<'a> {
     ) -> Result<(), StatementError> {
         let mut reader = self.reader()?;
         let (mut line, mut number) = (String::new(), 0);
-        while reader.read_line(&mut line)? > 0 {
+        while reader.by_ref().take(MAX_LINE_LEN).read_line(&mut line)? > 0 {
             number += 1;
+            if line.len() as u64 == MAX_LINE_LEN {
+                return Err(StatementError::at(
+                    number,
+                    "this line is longer than a megabyte: get the file again",
+                ));
+            }
             visit(number, line.strip_suffix('\n').unwrap_or(&line))?;
             line.clear();
         }
@@ -121,22 +165,16 @@ pub struct TextReader<'a> {
 }
 
 impl TextReader<'_> {
-    /// Whether what was read so far ends with a line break.
-    pub(super) fn is_at_line_start(&self) -> bool {
-        matches!(self.last, Some('\n' | '\r'))
-    }
-
     /// Decodes the next block, which may yield no text. `false` at the end of the file.
     fn refill(&mut self) -> Result<bool, StatementError> {
         let Some(decoder) = &mut self.decoder else { return Ok(false) };
         self.bytes.clear();
-        let is_end = read_block(self.source, &mut self.bytes)? == 0;
+        let is_end = self.source.take(BLOCK_LEN).read_to_end(&mut self.bytes)? == 0;
         self.text.clear();
         self.consumed = 0;
         self.text.reserve(decoder.max_utf8_buffer_length(self.bytes.len()).unwrap_or_default());
-        // The result can be ignored: the reserved capacity fits the whole block, and malformed bytes become
-        // U+FFFD.
-        let _ = decoder.decode_to_string(&self.bytes, &mut self.text, is_end);
+        let (result, _) = decoder.decode_to_string_without_replacement(&self.bytes, &mut self.text, is_end);
+        let encoding = decoder.encoding().name();
         if is_end {
             self.decoder = None;
         }
@@ -152,10 +190,15 @@ impl TextReader<'_> {
         }
         let bytes = self.text.as_bytes();
         if let Some(at) = memchr::memchr(0, bytes) {
-            let line = self.line + count_line_breaks(&bytes[..at]);
-            return Err(StatementError::at(line, "this is not text, or the file is damaged"));
+            return Err(not_text(self.line + count_line_breaks(&bytes[..at])));
         }
         self.line += count_line_breaks(bytes);
+        if result != DecoderResult::InputEmpty {
+            let cause = format!(
+                "this line is not in {encoding}: save the whole file as UTF-8, or name its encoding, as in --encoding FILE=windows-1252"
+            );
+            return Err(StatementError::at(self.line, cause));
+        }
         Ok(true)
     }
 }
@@ -183,8 +226,11 @@ pub(super) fn count_line_breaks(bytes: &[u8]) -> usize {
     memchr::memchr_iter(b'\n', bytes).count()
 }
 
-fn read_block(source: &mut dyn Source, bytes: &mut Vec<u8>) -> io::Result<usize> {
-    source.take(BLOCK_LEN).read_to_end(bytes)
+fn not_text(line: usize) -> StatementError {
+    StatementError::at(
+        line,
+        "this is not text, or the file is damaged. UTF-16 needs a byte order mark, or --encoding FILE=utf-16le",
+    )
 }
 
 fn reject_binary(sample: &[u8]) -> Result<(), StatementError> {
@@ -202,47 +248,13 @@ fn reject_binary(sample: &[u8]) -> Result<(), StatementError> {
     Ok(())
 }
 
-/// Detects the encoding. It tries, in order: a byte order mark, UTF-16's pattern of zero bytes, valid UTF-8,
-/// and the XML declaration. The fallback is Windows-1252.
-fn encoding(sample: &[u8], source: &mut dyn Source) -> io::Result<&'static Encoding> {
-    if let Some((encoding, _)) = Encoding::for_bom(sample) {
-        return Ok(encoding);
-    }
-    let head = &sample[..sample.len().min(SAMPLE_LEN)];
-    let zeros = |from: usize| head.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count();
-    let half = head.len() / 2;
-    Ok(if half > 0 && zeros(1) * 10 > half * 9 {
-        UTF_16LE
-    } else if half > 0 && zeros(0) * 10 > half * 9 {
-        UTF_16BE
-    } else if is_utf8(source)? {
-        UTF_8
-    } else {
-        declared(head).filter(|encoding| *encoding != UTF_8).unwrap_or(WINDOWS_1252)
-    })
-}
-
-fn is_utf8(source: &mut dyn Source) -> io::Result<bool> {
-    source.rewind()?;
-    let mut bytes = Vec::new();
-    while read_block(source, &mut bytes)? > 0 {
-        let valid = match std::str::from_utf8(&bytes) {
-            Ok(text) => text.len(),
-            // The block ends in the middle of a character, so keep those bytes for the next block.
-            Err(error) if error.error_len().is_none() => error.valid_up_to(),
-            Err(_) => return Ok(false),
-        };
-        bytes.drain(..valid);
-    }
-    Ok(bytes.is_empty())
-}
-
 /// The encoding that an XML declaration names.
 fn declared(head: &[u8]) -> Option<&'static Encoding> {
     let head = String::from_utf8_lossy(head);
     let declaration = head.trim_start().strip_prefix("<?xml")?.split("?>").next()?;
     let (_, value) = declaration.split_once("encoding")?;
-    Encoding::for_label(value.split(['"', '\'']).nth(1)?.as_bytes())
+    // The declaration was readable as ASCII, so one that says UTF-16 is left over from an earlier form of the file.
+    Encoding::for_label(value.split(['"', '\'']).nth(1)?.as_bytes()).map(Encoding::output_encoding)
 }
 
 #[cfg(test)]
@@ -251,7 +263,9 @@ mod tests {
 
     fn decode(bytes: &[u8]) -> Result<String, StatementError> {
         let mut decoded = String::new();
-        Text::open(&mut io::Cursor::new(bytes))?.reader()?.read_to_string(&mut decoded)?;
+        Text::open(&mut io::Cursor::new(bytes), Spelling::default())?
+            .reader()?
+            .read_to_string(&mut decoded)?;
         Ok(decoded)
     }
 
@@ -262,25 +276,22 @@ mod tests {
             let text = format!("{}€\r\nZoë\r\n", "a".repeat(filler));
             assert_eq!(decode(text.as_bytes()), Ok(text.replace('\r', "")));
         }
-        let late_latin = [&b"a\n".repeat(HEAD_LEN)[..], b"Zo\xeb"].concat();
-        assert!(decode(&late_latin).is_ok_and(|text| text.ends_with("Zoë")));
-        let late_zero = [&b"a\n".repeat(HEAD_LEN)[..], b"\0"].concat();
-        assert_eq!(decode(&late_zero).map_err(|error| error.line), Err(Some(HEAD_LEN + 1)));
+        for late in [&b"Zo\xeb"[..], b"Zo\xeb\n", b"\0"] {
+            let bytes = [&"ë\n".repeat(300_000).into_bytes(), late].concat();
+            assert_eq!(decode(&bytes).map_err(|error| error.line), Err(Some(300_001)));
+        }
     }
 
     #[test]
     fn a_text_is_the_same_in_every_encoding() {
         let text = "Müller;1\nZoë;2\n";
         let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-        let latin: Vec<u8> = text.chars().map(|c| u8::try_from(u32::from(c)).expect("Latin-1")).collect();
         let with = |mark: &[u8], rest: &[u8]| [mark, rest].concat();
         for bytes in [
             text.as_bytes().to_vec(),
             with(b"\xef\xbb\xbf", text.as_bytes()),
             with(b"\xff\xfe", &utf16(u16::to_le_bytes)),
             with(b"\xfe\xff", &utf16(u16::to_be_bytes)),
-            utf16(u16::to_le_bytes),
-            latin,
             text.replace('\n', "\r\n").into_bytes(),
             text.replace('\n', "\r").into_bytes(),
         ] {
@@ -296,6 +307,7 @@ mod tests {
             (b"%PDF-1.7", "PDF"),
             (b"<!DOCTYPE html><html>", "log in again"),
             (b" \r\n", "empty"),
+            (b"M\xfcller", "--encoding"),
             (b"a\nb\0c\n\xc3\x28 more text than zeros", "line 2"),
         ] {
             let error = decode(bytes).expect_err(remedy).to_string();

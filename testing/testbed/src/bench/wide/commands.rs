@@ -36,7 +36,7 @@ pub(super) fn all(filled: &Filled, table: &mut Table<'_>) -> anyhow::Result<()> 
         "log verify {log}",
         "replay {log}",
         "backup --to backup --config {config}",
-        "import --transfers transfers.csv",
+        "import --transfers transfers.csv --add-to-balances",
     ] {
         let size = size.to_string();
         let expand = |word| match word {

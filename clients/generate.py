@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Writes the types and calls of both clients from the OpenAPI documents, and the synchronous Python modules from the asynchronous ones.
+"""Writes the types and calls of the Python and TypeScript clients and the routes of the Go and Java helpers from the OpenAPI documents,
+and the synchronous Python modules from the asynchronous ones.
 
 scripts/generate runs it. For a running web node:
 
@@ -17,6 +18,8 @@ HERE = Path(__file__).resolve().parent
 NOTICE = "Written by clients/generate.py. Do not edit."
 # The rest of the administration API is left out, since not all of its requests are safe to repeat.
 ADMIN_PREFIX = "/admin/v1/contracts"
+# The hold's id is enough for these, and a new one would turn a program's own repetition into a conflict.
+WITHOUT_KEY = {"postHold", "voidHold"}
 ABOUT_ADMIN = "Lists, ends and settles contracts and events. It takes the `admin` addresses of web nodes, and an operator's key as the token."
 
 PYTHON = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Any]"}
@@ -230,6 +233,33 @@ def typescript_calls(document, api="HTTP API", types="types", name="Calls", summ
     yield "}"
 
 
+def routes_with_key(document: Document) -> str:
+    """A regular expression for the method and path of each request to which the Go and Java helpers add an Idempotency-Key."""
+    calls = [call for call in document.calls if call.has_key and call.name not in WITHOUT_KEY]
+    return "|".join(f"{call.method} {re.sub(r'{.+?}', '[^/]+', call.path)}" for call in calls)
+
+
+def go_routes(document: Document) -> list[str]:
+    pattern = f"var takesKey = regexp.MustCompile(`^({routes_with_key(document)})$`)"
+    return [f"// {NOTICE}", "", "package lockstep", "", 'import "regexp"', "", "// The method and path of the requests that need an Idempotency-Key.", pattern]
+
+
+def java_routes(document: Document) -> list[str]:
+    return [
+        f"// {NOTICE}",
+        "package lockstep;",
+        "",
+        "import java.util.regex.Pattern;",
+        "",
+        "final class Routes {",
+        "    /** The method and path of the requests that need an Idempotency-Key. */",
+        f'    static final Pattern TAKES_KEY = Pattern.compile("{routes_with_key(document)}");',
+        "",
+        "    private Routes() {}",
+        "}",
+    ]
+
+
 def synchronous(source):
     """Removes `async` and `await`, and the marks of asynchronous modules, classes and special methods."""
     return re.sub(r"\b(async|await) |\.async_support|\basync_|Async(?=[A-Z])|(?<=__)a(?=(enter|exit|iter|next)__)", "", source)
@@ -255,6 +285,8 @@ def main():
         "python/lockstep_client/ccxt/synchronous.py": synchronous_module("ccxt/async_support.py"),
         "typescript/src/types.ts": typescript_types(document),
         "typescript/src/calls.ts": typescript_calls(document),
+        "go/routes.go": go_routes(document),
+        "java/src/lockstep/Routes.java": java_routes(document),
     }
     if options.admin:
         admin, api = Document(json.loads(options.admin.read_bytes()), ADMIN_PREFIX), "administration API for contracts"

@@ -13,14 +13,13 @@ import (
 )
 
 var (
-	// These writes take an Idempotency-Key. Posts and voids of holds need none.
-	takesKey = regexp.MustCompile(`^/v1/(order(/\d+|/byClientOrderId/.+)?|wallet/(balance_transfer|transfers|holds|accounts/.+/(status|limits|metadata)))$`)
 	// These writes take no id, so a repetition would act again.
 	notRepeatable = regexp.MustCompile(`^/v1/(keys|participant/order(/.+)?)$`)
 	// The field that makes each kind of request in a batch repeatable, where that field is optional.
 	idFields = map[string]string{
 		"place": "clientOrderId", "change": "idempotencyKey", "cancel": "idempotencyKey", "cancelAll": "idempotencyKey",
 		"status": "transaction_id", "limits": "transaction_id", "metadata": "transaction_id",
+		"transfer": "transaction_id", "legs": "transaction_id",
 	}
 )
 
@@ -77,8 +76,9 @@ func newCall(request *http.Request, body []byte) (*call, error) {
 	}
 	for _, request := range fields.Requests {
 		for kind, terms := range request {
-			if terms, isObject := terms.(object); isObject && idFields[kind] != "" && terms[idFields[kind]] == nil {
-				terms[idFields[kind]] = newID()
+			terms, isObject := terms.(object)
+			if field := idFields[kind]; isObject && field != "" && (terms[field] == nil || terms[field] == "") {
+				terms[field] = newID()
 			}
 		}
 		c.hasCancelAll = c.hasCancelAll || request["cancelAll"] != nil
@@ -88,9 +88,15 @@ func newCall(request *http.Request, body []byte) (*call, error) {
 	if c.isBatch = c.isBatch && len(c.items) > 0; !c.isBatch {
 		c.items = []*item{{}}
 		c.id = cmp.Or(c.header.Get("Idempotency-Key"), fields.ClientOrderID, fields.TransactionID, fields.ID)
-		if c.id == "" && isWrite && takesKey.MatchString(path) {
+		if c.id == "" && takesKey.MatchString(request.Method+" "+path) {
 			c.id = newID()
 			c.header.Set("Idempotency-Key", c.id)
+		}
+		// The generated code writes a required id even if it is unset.
+		var all map[string]json.RawMessage
+		if c.id != "" && json.Unmarshal(body, &all) == nil && string(all["transaction_id"]) == `""` {
+			all["transaction_id"] = encode(c.id)
+			c.body = encode(all)
 		}
 	}
 	c.waiting = slices.Clone(c.items)
@@ -177,9 +183,9 @@ func (c *call) failure() error {
 	case problem == nil, c.isBatch && (c.isAnswered || c.inDoubt()):
 		return nil
 	case c.inDoubt():
-		return &OutcomeUnknown{c.id, c.header.Get("First-Attempt-Day"), problem.Detail}
+		return &OutcomeUnknown{c.id, c.header.Get("First-Attempt-Day"), problem.Detail, problem.RequestID}
 	case problem.isRetryable() || problem.Status >= 500 || problem.Code == dayEnded:
-		return &Unavailable{problem.Detail}
+		return &Unavailable{problem.Detail, problem.RequestID}
 	}
 	return &Rejected{*problem}
 }

@@ -8,6 +8,10 @@ type Problem struct {
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
 	Field  string `json:"field,omitempty"`
+	// The failed operation of a group, counted from 1.
+	Operation int `json:"operation,omitempty"`
+	// The last attempt's X-Request-Id, with which an operator finds it in the web node's log. It is empty without a response.
+	RequestID string `json:"-"`
 }
 
 // Rejected means that the request was not executed, and that repeating it will not help.
@@ -16,13 +20,13 @@ type Rejected struct{ Problem }
 func (e *Rejected) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Detail) }
 
 // Unavailable means that the request was not executed, because no web node could serve it in time.
-type Unavailable struct{ Detail string }
+type Unavailable struct{ Detail, RequestID string }
 
 func (e *Unavailable) Error() string { return e.Detail }
 
 // OutcomeUnknown means that the request may have been executed, or may still be. Repeat it with the same ID and, for an order,
 // with FirstAttemptDay. A lookup that finds nothing is not final.
-type OutcomeUnknown struct{ ID, FirstAttemptDay, Detail string }
+type OutcomeUnknown struct{ ID, FirstAttemptDay, Detail, RequestID string }
 
 func (e *OutcomeUnknown) Error() string {
 	return fmt.Sprintf("the request %q may have been executed: %s", e.ID, e.Detail)

@@ -147,7 +147,7 @@ func (r *retry) learnDay(header http.Header) error {
 	}
 	for !isKnown() {
 		if _, problem := r.send(http.MethodGet, "/v1/time", http.Header{}, nil); problem != nil && !isKnown() && !r.wait(problem) {
-			return &Unavailable{problem.Detail}
+			return &Unavailable{problem.Detail, problem.RequestID}
 		}
 	}
 	r.setDay(header)
@@ -198,6 +198,7 @@ func (r *retry) send(method, target string, header http.Header, body []byte) ([]
 		// A proxy may have passed the request on, whatever its own status says.
 		return nil, unknown(fmt.Sprintf("%s: the response with status %d is not from a web node", address, response.StatusCode))
 	}
+	problem.RequestID = response.Header.Get("X-Request-Id")
 	return nil, &problem
 }
 

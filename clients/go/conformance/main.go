@@ -168,7 +168,12 @@ func failover() {
 	expect(results[0].GetError().Code == web.CODE_INSUFFICIENT_FUNDS && results[1].GetExecuted().Repeated, results)
 	_, _, err := client.OrdersAPI.PlaceOrder(ctx).OrderInput(order(web.SIDE_BUY, "1000.01")).Execute()
 	var rejected *lockstep.Rejected
-	expect(errors.As(err, &rejected) && rejected.Code == "offTick", err)
+	expect(errors.As(err, &rejected) && rejected.Code == "offTick" && rejected.RequestID != "", err)
+	units, err := lockstep.ParseAmount("-0.1", 8)
+	expect(err == nil && lockstep.FormatAmount(units, 8) == "-0.10000000", units, err)
+	_, err = lockstep.ParseAmount("0.005", 2)
+	expect(err != nil, "an amount was rounded")
+	expect(must(client.WalletAPI.TransferBalance(ctx).BalanceTransfer(transfer("")).Execute()) != nil, "an unset id")
 
 	configuration := admin.NewConfiguration()
 	configuration.Servers = admin.ServerConfigurations{{URL: os.Getenv("ADMIN")}}

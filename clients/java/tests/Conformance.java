@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Scanner;
 import java.util.Set;
 import java.util.stream.Collectors;
+import lockstep.Amounts;
 import lockstep.Lockstep;
 import lockstep.LockstepException;
 import lockstep.Pages;
@@ -151,8 +152,9 @@ public final class Conformance {
         try {
             expect(false, orders.placeOrder(order(Side.BUY, "1000.01"), null, null));
         } catch (LockstepException.Rejected rejected) {
-            expect(rejected.code.equals("offTick"), rejected);
+            expect(rejected.code.equals("offTick") && rejected.requestId != null, rejected);
         }
+        expect(Amounts.format(Amounts.parse("-0.1", 8), 8).equals("-0.10000000"), "amounts");
 
         // The helper's client waits until the restarted web node is current.
         var operator = new lockstep.admin.ApiClient() {

@@ -21,15 +21,13 @@ final class Call {
     static final String DAY = "First-Attempt-Day";
     private static final String KEY = "Idempotency-Key";
     private static final ObjectMapper JSON = new ObjectMapper();
-    /** These writes take an Idempotency-Key. Posts and voids of holds need none. */
-    private static final Pattern TAKES_KEY = Pattern.compile(
-            "/v1/(order(/\\d+|/byClientOrderId/.+)?|wallet/(balance_transfer|transfers|holds|accounts/.+/(status|limits|metadata)))");
     /** These writes take no id, so a repetition would act again. */
     private static final Pattern NOT_REPEATABLE = Pattern.compile("/v1/(keys|participant/order(/.+)?)");
     /** The field that makes each kind of request in a batch repeatable, where that field is optional. */
     private static final Map<String, String> ID_FIELDS = Map.of(
             "place", "clientOrderId", "change", "idempotencyKey", "cancel", "idempotencyKey", "cancelAll", "idempotencyKey",
-            "status", "transaction_id", "limits", "transaction_id", "metadata", "transaction_id");
+            "status", "transaction_id", "limits", "transaction_id", "metadata", "transaction_id",
+            "transfer", "transaction_id", "legs", "transaction_id");
 
     /** A single request, or one request of a batch. */
     private static final class Item {
@@ -84,7 +82,7 @@ final class Call {
         }
         Stream<String> ownIds = Stream.of("clientOrderId", "transaction_id", "id").map(field -> fields.path(field).textValue());
         id = headers.getOrDefault(KEY, ownIds.filter(Objects::nonNull).findFirst().orElse(null));
-        if (id == null && isWrite && TAKES_KEY.matcher(path).matches()) {
+        if (id == null && Routes.TAKES_KEY.matcher(request.method() + " " + path).matches()) {
             id = UUID.randomUUID().toString();
             headers.put(KEY, id);
         }
@@ -113,7 +111,7 @@ final class Call {
         for (int nth = 0; nth < waiting.size(); nth++) {
             Item item = waiting.get(nth);
             item.result = isBatch && problem == null ? response.get("results").get(nth) : null;
-            item.problem = item.result == null ? problem : Problem.of(item.result.path("error"));
+            item.problem = item.result == null ? problem : Problem.of(item.result.path("error"), null);
         }
         waiting.removeIf(this::isOver);
         if (inDoubt()) {
@@ -178,7 +176,7 @@ final class Call {
     private static JsonNode failure(Problem problem) {
         ObjectNode result = JSON.createObjectNode().put("status", problem.status());
         result.putObject("error").put("status", problem.status()).put("code", problem.code()).put("detail", problem.detail())
-                .put("field", problem.field());
+                .put("field", problem.field()).put("operation", problem.operation());
         return result;
     }
 

@@ -66,6 +66,10 @@ public final class Lockstep extends ApiClient {
         http.followRedirects(HttpClient.Redirect.NEVER);
         // Connecting times out first, because only that timeout proves that nothing was sent.
         base = http.version(HttpClient.Version.HTTP_1_1).connectTimeout(timeout.dividedBy(2)).build();
+        if (base.authenticator().isPresent() && Runtime.version().feature() < 24) {
+            throw new IllegalArgumentException("before Java 24, an HttpClient with an Authenticator drops the token from its requests: "
+                    + "upgrade Java, or let the proxy admit this host without a password");
+        }
         updateBaseUri("http://lockstep");
     }
 
@@ -176,7 +180,7 @@ public final class Lockstep extends ApiClient {
             if (isSuccess) {
                 return null;
             }
-            Problem problem = Problem.of(json);
+            Problem problem = Problem.of(json, response.headers().firstValue("X-Request-Id").orElse(null));
             // A proxy may have passed the request on, whatever its own status says.
             return problem != null ? problem : Problem.unknown(address + ": the response with status " + response.statusCode() + " is not from a web node");
         }

@@ -2,8 +2,12 @@ package lockstep;
 
 /** A call that did not succeed. It is unchecked so that it passes through the generated code unchanged. */
 public abstract sealed class LockstepException extends RuntimeException {
-    private LockstepException(String message) {
+    /** The last attempt's X-Request-Id, with which an operator finds it in the web node's log. It is null without a response. */
+    public final String requestId;
+
+    private LockstepException(String message, Problem problem) {
         super(message);
+        requestId = problem.requestId();
     }
 
     /** The request was not executed, and repeating it will not help. */
@@ -12,19 +16,22 @@ public abstract sealed class LockstepException extends RuntimeException {
         public final String code;
         /** The field at fault, or null. */
         public final String field;
+        /** The failed operation of a group, counted from 1, or null. */
+        public final Integer operation;
 
         Rejected(Problem problem) {
-            super(problem.code() + ": " + problem.detail());
+            super(problem.code() + ": " + problem.detail(), problem);
             status = problem.status();
             code = problem.code();
             field = problem.field();
+            operation = problem.operation();
         }
     }
 
     /** The request was not executed, because no web node could serve it in time. */
     public static final class Unavailable extends LockstepException {
         Unavailable(Problem problem) {
-            super(problem.detail());
+            super(problem.detail(), problem);
         }
     }
 
@@ -37,7 +44,7 @@ public abstract sealed class LockstepException extends RuntimeException {
         public final String firstAttemptDay;
 
         OutcomeUnknown(String id, String firstAttemptDay, Problem problem) {
-            super("the request " + id + " may have been executed: " + problem.detail());
+            super("the request " + id + " may have been executed: " + problem.detail(), problem);
             this.id = id;
             this.firstAttemptDay = firstAttemptDay;
         }

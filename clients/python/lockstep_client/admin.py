@@ -21,6 +21,29 @@ class ClarifyContract(TypedDict):
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "orderTooOld", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 
 
+class ContractListing(TypedDict):
+    """Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap."""
+
+    cap: str  #: The highest final price, such as "1".
+    category: NotRequired[str | None]  #: The category in the catalogue.
+    currency: str  #: The asset in which it is paid.
+    description: str  #: The question, or the name of the outcome, in one line. It never changes.
+    event: NotRequired[str | None]  #: An event that still trades, to which this adds an outcome. It needs the event's currency, cap and price decimals.
+    expiryTime: Time  #: When trading stops.
+    feeTiers: NotRequired[list[FeeTier] | None]  #: The fee rates by tier, charged on the lesser of the price and the cap less the price. Default: no fees.
+    lot: NotRequired[str | None]  #: The lot size: order quantities must be multiples of it. Without `quantityDecimals`, quantities have as many decimal places as this value is written with. Default: "1".
+    minimumValue: NotRequired[str | None]  #: The least that an order may cost, unless it closes a position.
+    positionLimit: NotRequired[str | None]  #: The largest position of a customer, long or short. It can only tighten the customers' general limit.
+    priceDecimals: NotRequired[int | None]  #: The decimal places of prices. Extra places allow a final price between two ticks.
+    quantityDecimals: NotRequired[int | None]  #: The decimal places of quantities.
+    rules: NotRequired[str | None]  #: What decides the result, in up to 7,000 bytes. They never change, but can be clarified.
+    source: NotRequired[str | None]  #: Where the result is published.
+    startTime: NotRequired[Time | None]
+    symbol: str  #: Its symbol, of up to 16 characters.
+    tick: str  #: The tick size, such as "0.01". Without `priceDecimals`, prices have as many decimal places as this value is written with.
+    waitSeconds: NotRequired[int | None]  #: The time from the announcement of the result to its payment, in which the result can be stopped. It never changes. Default: 3600, or that of the event.
+
+
 class ContractPosition(TypedDict):
     """An account's position in a contract. The amounts of money exclude fees."""
 
@@ -43,6 +66,18 @@ class ContractPositions(TypedDict):
 
     next: NotRequired[str | None]  #: The next page's cursor: pass it as `after`. Null on the last page.
     positions: list[ContractPosition]  #: The open positions, by account.
+
+
+class ContractVerdict(TypedDict):
+    """Announces the result after trading has ended. The positions are paid once the waiting time has passed. Until then, another result replaces this one and waits again. A repetition changes nothing."""
+
+    event: NotRequired[str | None]  #: The event, for all of its outcomes.
+    noneOfThese: NotRequired[bool | None]  #: True lets the final prices of the event sum to less than the cap, as when no outcome has won.
+    price: NotRequired[str | None]  #: The final price of a contract, from 0 to the cap. One outcome of an event can settle alone only at 0.
+    prices: NotRequired[list[OutcomePrice] | None]  #: In place of `winner`: final prices that sum to the cap. Other outcomes get 0.
+    symbol: NotRequired[str | None]  #: The contract, unless `event` is given.
+    void: NotRequired[bool | None]  #: True shows the result as void. It is paid at the stated prices all the same.
+    winner: NotRequired[str | None]  #: The outcome of the event that gets the cap. All others get 0.
 
 
 class EndContract(TypedDict):
@@ -91,6 +126,7 @@ class ListContract(TypedDict):
     positionLimit: NotRequired[str | None]  #: The largest position of a customer, long or short. It can only tighten the customers' general limit.
     priceDecimals: NotRequired[int | None]  #: The decimal places of prices. Extra places allow a final price between two ticks.
     quantityDecimals: NotRequired[int | None]  #: The decimal places of quantities.
+    reason: str  #: The reason for the audit trail, in ASCII.
     rules: NotRequired[str | None]  #: What decides the result, in up to 7,000 bytes. They never change, but can be clarified.
     source: NotRequired[str | None]  #: Where the result is published.
     startTime: NotRequired[Time | None]
@@ -102,7 +138,7 @@ class ListContract(TypedDict):
 class ListContracts(TypedDict):
     """Lists many contracts with one approval: all of them, or none."""
 
-    contracts: list[ListContract]  #: Up to 1,000 contracts.
+    contracts: list[ContractListing]  #: Up to 1,000 contracts.
     reason: str  #: The reason for the audit trail, in ASCII.
 
 
@@ -185,6 +221,7 @@ class SettleContract(TypedDict):
     noneOfThese: NotRequired[bool | None]  #: True lets the final prices of the event sum to less than the cap, as when no outcome has won.
     price: NotRequired[str | None]  #: The final price of a contract, from 0 to the cap. One outcome of an event can settle alone only at 0.
     prices: NotRequired[list[OutcomePrice] | None]  #: In place of `winner`: final prices that sum to the cap. Other outcomes get 0.
+    reason: str  #: The reason for the audit trail, in ASCII.
     symbol: NotRequired[str | None]  #: The contract, unless `event` is given.
     void: NotRequired[bool | None]  #: True shows the result as void. It is paid at the stated prices all the same.
     winner: NotRequired[str | None]  #: The outcome of the event that gets the cap. All others get 0.
@@ -194,7 +231,7 @@ class SettleContracts(TypedDict):
     """Announces many results with one approval: all of them, or none."""
 
     reason: str  #: The reason for the audit trail, in ASCII.
-    results: list[SettleContract]  #: Up to 1,000 results, each of another contract or event.
+    results: list[ContractVerdict]  #: Up to 1,000 results, each of another contract or event.
 
 
 Stage: TypeAlias = 'Literal["done", "repeated", "needsApproval", "needsSignature", "accepted"]'

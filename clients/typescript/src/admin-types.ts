@@ -18,6 +18,45 @@ export interface ClarifyContract {
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
 export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "orderTooOld" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
 
+/** Lists a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
+export interface ContractListing {
+  /** The highest final price, such as "1". */
+  cap: string;
+  /** The category in the catalogue. */
+  category?: string | null;
+  /** The asset in which it is paid. */
+  currency: string;
+  /** The question, or the name of the outcome, in one line. It never changes. */
+  description: string;
+  /** An event that still trades, to which this adds an outcome. It needs the event's currency, cap and price decimals. */
+  event?: string | null;
+  /** When trading stops. */
+  expiryTime: Time;
+  /** The fee rates by tier, charged on the lesser of the price and the cap less the price. Default: no fees. */
+  feeTiers?: Array<FeeTier> | null;
+  /** The lot size: order quantities must be multiples of it. Without `quantityDecimals`, quantities have as many decimal places as this value is written with. Default: "1". */
+  lot?: string | null;
+  /** The least that an order may cost, unless it closes a position. */
+  minimumValue?: string | null;
+  /** The largest position of a customer, long or short. It can only tighten the customers' general limit. */
+  positionLimit?: string | null;
+  /** The decimal places of prices. Extra places allow a final price between two ticks. */
+  priceDecimals?: number | null;
+  /** The decimal places of quantities. */
+  quantityDecimals?: number | null;
+  /** What decides the result, in up to 7,000 bytes. They never change, but can be clarified. */
+  rules?: string | null;
+  /** Where the result is published. */
+  source?: string | null;
+  startTime?: Time | null;
+  /** Its symbol, of up to 16 characters. */
+  symbol: string;
+  /** The tick size, such as "0.01". Without `priceDecimals`, prices have as many decimal places as this value is written with. */
+  tick: string;
+  /** The time from the announcement of the result to its payment, in which the result can be stopped. It never changes. Default: 3600, or that of the event. */
+  waitSeconds?: number | null;
+}
+
 /** An account's position in a contract. The amounts of money exclude fees. */
 export interface ContractPosition {
   /** The account's name or number. */
@@ -51,6 +90,24 @@ export interface ContractPositions {
   next?: string | null;
   /** The open positions, by account. */
   positions: Array<ContractPosition>;
+}
+
+/** Announces the result after trading has ended. The positions are paid once the waiting time has passed. Until then, another result replaces this one and waits again. A repetition changes nothing. */
+export interface ContractVerdict {
+  /** The event, for all of its outcomes. */
+  event?: string | null;
+  /** True lets the final prices of the event sum to less than the cap, as when no outcome has won. */
+  noneOfThese?: boolean | null;
+  /** The final price of a contract, from 0 to the cap. One outcome of an event can settle alone only at 0. */
+  price?: string | null;
+  /** In place of `winner`: final prices that sum to the cap. Other outcomes get 0. */
+  prices?: Array<OutcomePrice> | null;
+  /** The contract, unless `event` is given. */
+  symbol?: string | null;
+  /** True shows the result as void. It is paid at the stated prices all the same. */
+  void?: boolean | null;
+  /** The outcome of the event that gets the cap. All others get 0. */
+  winner?: string | null;
 }
 
 /** Stops trading for good and cancels the orders, or changes when that happens. */
@@ -116,6 +173,8 @@ export interface ListContract {
   priceDecimals?: number | null;
   /** The decimal places of quantities. */
   quantityDecimals?: number | null;
+  /** The reason for the audit trail, in ASCII. */
+  reason: string;
   /** What decides the result, in up to 7,000 bytes. They never change, but can be clarified. */
   rules?: string | null;
   /** Where the result is published. */
@@ -132,7 +191,7 @@ export interface ListContract {
 /** Lists many contracts with one approval: all of them, or none. */
 export interface ListContracts {
   /** Up to 1,000 contracts. */
-  contracts: Array<ListContract>;
+  contracts: Array<ContractListing>;
   /** The reason for the audit trail, in ASCII. */
   reason: string;
 }
@@ -253,6 +312,8 @@ export interface SettleContract {
   price?: string | null;
   /** In place of `winner`: final prices that sum to the cap. Other outcomes get 0. */
   prices?: Array<OutcomePrice> | null;
+  /** The reason for the audit trail, in ASCII. */
+  reason: string;
   /** The contract, unless `event` is given. */
   symbol?: string | null;
   /** True shows the result as void. It is paid at the stated prices all the same. */
@@ -266,7 +327,7 @@ export interface SettleContracts {
   /** The reason for the audit trail, in ASCII. */
   reason: string;
   /** Up to 1,000 results, each of another contract or event. */
-  results: Array<SettleContract>;
+  results: Array<ContractVerdict>;
 }
 
 /** The instruction's status. */

@@ -57,8 +57,8 @@ fn found(configuration: &Configuration) -> TestVenue {
 /// What follows from the events.
 #[derive(Default)]
 struct Observer {
-    /// The dynamic and the static corridor in percent, if they are set.
-    corridors: Option<(i64, i64)>,
+    /// The dynamic and the static corridor in percent.
+    corridors: (i64, i64),
     /// The last price, or the configured reference price; 0 for none.
     reference: i64,
     last_auction: i64,
@@ -144,11 +144,11 @@ impl Observer {
 
     fn judge_trade(&mut self, before: i64) {
         self.count("fills");
-        let Some((near, wide)) = self.corridors else { return };
+        let (near, wide) = self.corridors;
         for (centre, percent) in [(before, near), (self.last_auction, wide)] {
             let price = self.reference;
             assert!(
-                (price - centre).abs() * 100 <= centre * percent,
+                centre == 0 || (price - centre).abs() * 100 <= centre * percent,
                 "{price} is more than {percent} % from {centre}"
             );
         }
@@ -288,7 +288,7 @@ impl Day {
 }
 
 /// Returns how often what happened.
-fn trade_days(configuration: &Configuration, corridors: Option<(i64, i64)>) -> BTreeMap<&'static str, u32> {
+fn trade_days(configuration: &Configuration, corridors: (i64, i64)) -> BTreeMap<&'static str, u32> {
     let mut counts = BTreeMap::new();
     for seed in 0..12 {
         let reference = { configuration.venue().instruments[0].bands.reference }.0;
@@ -320,7 +320,7 @@ fn trade_days(configuration: &Configuration, corridors: Option<(i64, i64)>) -> B
 
 #[test]
 fn the_market_is_orderly_with_the_settings_of_init() {
-    assert!(trade_days(&configuration(&[]), Some((5, 10)))["interruptions"] > 50);
+    assert!(trade_days(&configuration(&[]), (5, 10))["interruptions"] > 50);
 }
 
 #[test]
@@ -335,5 +335,6 @@ fn the_market_is_orderly_with_no_settings() {
         "extension",
         "random_end",
     ];
-    assert_eq!(trade_days(&configuration(&keys), None).get("interruptions"), None);
+    // The default is a dynamic corridor of 10%, and no static one.
+    assert!(trade_days(&configuration(&keys), (10, 10_000))["interruptions"] > 50);
 }

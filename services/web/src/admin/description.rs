@@ -202,14 +202,14 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         action::<market::SetPriceBands>(Staff),
         action::<market::SetReferencePrice>(Staff),
         action::<contracts::ListContract>(Staff),
-        action::<contracts::ListContracts>(Staff),
+        action::<contracts::ListContracts>(Staff).with_items("contracts", "ContractListing"),
         action::<contracts::ListEvent>(Staff),
         action::<super::contract_results::HaltContract>(Staff),
         action::<super::contract_results::ResumeContract>(Staff),
         action::<super::contract_results::ClarifyContract>(Staff),
         action::<super::contract_results::EndContract>(Staff),
         action::<super::contract_results::SettleContract>(Staff),
-        action::<super::contract_results::SettleContracts>(Staff),
+        action::<super::contract_results::SettleContracts>(Staff).with_items("results", "ContractVerdict"),
         action::<super::contract_results::StopResult>(Staff),
         endpoint::<crate::api::positions::ContractPositions>(
             Staff,
@@ -310,6 +310,21 @@ fn action<A: Action>(access: Access) -> Endpoint {
     endpoint
 }
 
+impl Endpoint {
+    /// Renames the schema of a list's items. They are also a request of their own, whose schema has a `reason`.
+    fn with_items(mut self, field: &str, name: &str) -> Self {
+        let list = self.schemas.values_mut().find_map(|schema| schema.get_mut("properties")?.get_mut(field));
+        let reference = &mut list.expect("the request has this field")["items"]["$ref"];
+        let (folder, old) =
+            reference.as_str().and_then(|path| path.rsplit_once('/')).expect("its items have a schema");
+        let (old, new) = (old.to_owned(), format!("{folder}/{name}"));
+        *reference = new.into();
+        let item = self.schemas.remove(&old);
+        self.schemas.extend(item.map(|item| (name.to_owned(), item)));
+        self
+    }
+}
+
 /// The OpenAPI 3.1 document of the administration API.
 #[must_use]
 pub fn admin_openapi() -> Value {
@@ -323,6 +338,9 @@ pub fn admin_openapi() -> Value {
     let mut all = Map::new();
     for Endpoint { path, method, operation, schemas, .. } in endpoints() {
         document["paths"][path][method] = operation;
+        for (name, schema) in &schemas {
+            debug_assert!(all.get(name).is_none_or(|known| known == schema), "two schemas are named {name}");
+        }
         all.extend(schemas);
     }
     document["components"]["schemas"] = all.into();

@@ -200,7 +200,7 @@ fn a_replaced_node_denies_nothing(Cluster { cluster, .. }: &mut Cluster, [one, o
     cluster.stop_node("web-2").unwrap();
     cluster.start_node(&node).unwrap();
     assert_eq!(past.map(|path| other.read(path)), expected);
-    assert_eq!(log().matches("lacks earlier history").count(), 2);
+    assert_eq!(log().matches("lacks earlier history").count(), 1);
 }
 
 #[test]

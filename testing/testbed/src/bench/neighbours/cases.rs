@@ -20,7 +20,7 @@ pub(super) const PAYMENT: &str =
 /// Endpoints that need the payment service, or another cluster.
 const LEFT_OUT: [&str; 3] = ["/v1/funding", "/v1/wallet/links/", "/v1/wallet/sent"];
 
-const READS: [&str; 32] = [
+const READS: [&str; 33] = [
     "account",
     "execution?limit=1000",
     "execution?format=csv",
@@ -42,6 +42,7 @@ const READS: [&str; 32] = [
     "participant/execution?limit=1000",
     "participant/order?limit=1000",
     "position?limit=1000",
+    "position/closed?limit=1000",
     "wallet/accounts?prefix=nobody",
     "wallet/accounts?limit=1000",
     "wallet/accounts/$me",

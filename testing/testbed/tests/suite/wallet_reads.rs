@@ -148,6 +148,10 @@ fn details_and_links_are_shown([one, other]: &[WalletKey; 2]) {
     let legs = [("c", "-4"), ("a", "4")].map(|(name, amount)| json!({ "account": name, "amount": amount }));
     let request = json!({ "transaction_id": "mistake", "currency": "USD", "legs": legs, "code": 9 });
     one.write("/transfers", &with(request, &details));
+    for date in ["2023-01-15", "2205-01-15"] {
+        let answer = one.request("POST", "/transfers/mistake/reverse", &json!({ "value_date": date }));
+        assert_eq!((answer.status, &answer.body["field"]), (422, &json!("value_date")), "{date}");
+    }
     let reversal = one.write("/transfers/mistake/reverse", &json!({}))["Transaction_id"].clone();
     let original = other.read("/transfers/mistake?consistent=true");
     assert_eq!(original, with(original.clone(), &details));

@@ -6,17 +6,19 @@
 
 use super::lookup::{KnownTransfer, find_transfer};
 use super::requests::{self, PostOrVoid, Reference, Request, Reversal};
-use super::{problems, submit};
+use super::{owner_of, problems, submit};
 use crate::api::guard::Trader;
 use crate::api::history_unavailable;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
+use crate::json::millis;
 use crate::router::OwnedOperation;
 use axum::http::StatusCode;
-use exchange_messages::batch::{Action, Leg, Reverses};
+use exchange_messages::batch::{Action, Leg, Reverses, ValueDate};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{AmountRule, HoldAction, TransferMode};
 use exchange_messages::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, batch};
+use views::history::Record as _;
 use views::wallet::{DetailsLog, Posting, PostingKind};
 use zerocopy::IntoBytes;
 
@@ -123,13 +125,28 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
     let first = known.postings.first().ok_or_else(problems::unknown_transfer)?;
     let posted = known.end.filter(|end| end.kind == PostingKind::Post);
     let mut details = reversal.details.clone();
+    let stored =
+        || DetailsLog::of(&app.state().history).read(first).map_err(|error| history_unavailable(&error));
     if details.reference.is_none() {
-        let log = DetailsLog::of(&app.state().history);
-        let stored = log.read(first).map_err(|error| history_unavailable(&error))?;
         details.reference = Some(Reference {
             bytes: first.reference,
-            text: stored.reference().unwrap_or_default().to_owned(),
+            text: stored()?.reference().unwrap_or_default().to_owned(),
         });
+    }
+    if let Some(date) = details.value_date {
+        let earliest =
+            stored()?.attachments().value().map_or(posted.unwrap_or(*first).at(), |ValueDate { at }| at);
+        let state = app.state();
+        // A retry gets the engine's answer. The API shows milliseconds, so a client cannot name a finer time.
+        if millis(date) < millis(earliest)
+            && !state.wallet.reversed.contains(&(owner_of(&state, trader), reversal.original))
+        {
+            let detail = format!(
+                "value_date is before that of the transfer, {}: choose a later one, or leave it out",
+                millis(earliest)
+            );
+            return Err(Problem::rule("value_date", Code::InvalidField, detail));
+        }
     }
     let state = app.state();
     let name = |account: AccountId| -> Result<AccountName, Problem> {

@@ -114,7 +114,7 @@ pub(super) struct Reversal {
 pub(super) struct Details {
     pub(super) reference: Option<Reference>,
     metadata: Vec<u8>,
-    value_date: Option<Nanos>,
+    pub(super) value_date: Option<Nanos>,
 }
 
 impl Details {
@@ -123,6 +123,15 @@ impl Details {
         entries: Option<BTreeMap<String, String>>,
         date: Option<schemas::ValueDate>,
     ) -> Result<Self, Problem> {
+        /// 2100-01-01. The limit is fixed, so that a retry gets the same answer.
+        const TOO_LATE: u64 = 4_102_444_800 * Nanos::SECOND.0;
+        if date.as_ref().is_some_and(|date| date.0 >= TOO_LATE) {
+            return Err(Problem::rule(
+                "value_date",
+                Code::InvalidField,
+                "value_date must be before the year 2100: check its year and its unit",
+            ));
+        }
         let reference = reference.map(self::reference).transpose()?;
         Ok(Self { reference, metadata: metadata(entries)?, value_date: date.map(|date| Nanos(date.0)) })
     }

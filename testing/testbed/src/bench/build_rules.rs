@@ -1,6 +1,7 @@
 //! Finds out what a build supports, so that a benchmark gives an earlier release only settings that it knows.
 
-use std::path::Path;
+use launcher::LocalPlan;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use wire::Rules;
 
@@ -12,4 +13,15 @@ pub(super) fn of(binaries: &Path) -> anyhow::Result<Rules> {
         .split_once("rules ")
         .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
     Ok(Rules(rules.unwrap_or(0)))
+}
+
+/// Writes a configuration that the build in `binaries` accepts. Release 0.6.0 lacks two of the plan's values, so it
+/// gets the nearest ones that it has.
+pub(crate) fn write_plan(plan: &LocalPlan, directory: &Path, binaries: &Path) -> anyhow::Result<PathBuf> {
+    let path = plan.write(directory)?;
+    if of(binaries)? <= Rules(10) {
+        let text = std::fs::read_to_string(&path)?.replace("by_hand = true", "zone = \"UTC\"");
+        std::fs::write(&path, text.replace("corridor = \"none\"", "corridor = \"100%\""))?;
+    }
+    Ok(path)
 }

@@ -2,7 +2,7 @@
 
 mod abuse;
 mod approvals;
-mod build_rules;
+pub(crate) mod build_rules;
 mod burst;
 mod bystanders;
 mod commit;

@@ -147,7 +147,7 @@ fn start(
     let more = format!("[snapshot]\ncommands = 0\n{limits}");
     let local_events = super::build_rules::of(binaries)?.has_local_events();
     let plan = LocalPlan { sessions: 2, event_journals: 2, local_events, more, ..LocalPlan::of(shape) };
-    let configuration = Configuration::load(&plan.write(directory)?)?;
+    let configuration = Configuration::load(&super::build_rules::write_plan(&plan, directory, binaries)?)?;
     let mut cluster = LocalCluster::start(configuration, binaries)?;
     cluster.wait_until_ready(shutdown)?;
     Ok(cluster)

@@ -153,7 +153,8 @@ fn search(
         local_events: super::build_rules::of(binaries)?.has_local_events(),
         ..LocalPlan::of(shape)
     };
-    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    let configuration =
+        Configuration::load(&super::build_rules::write_plan(&plan, directory.path(), binaries)?)?;
     let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
     cluster.wait_until_ready(shutdown)?;
     let gateways = fix_addresses(&configuration);

@@ -99,7 +99,8 @@ impl Measured {
             local_events: super::build_rules::of(binaries)?.has_local_events(),
             ..LocalPlan::of(shape)
         };
-        let configuration = Configuration::load(&plan.write(directory.path())?)?;
+        let configuration =
+            Configuration::load(&super::build_rules::write_plan(&plan, directory.path(), binaries)?)?;
         let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
         cluster.wait_until_ready(shutdown)?;
         let clients = plan.comp_ids().into_iter();

@@ -212,7 +212,7 @@ fn with_cluster<R>(
         plan.more += "[threads]\nidle = \"spin\"\n";
     }
     plan.more.extend(args.snapshots.map(|commands| format!("[snapshot]\ncommands = {commands}\n")));
-    let path = plan.write(directory.path())?;
+    let path = super::build_rules::write_plan(&plan, directory.path(), binaries)?;
     if args.threads {
         set_threads(&path)?;
     }

@@ -38,7 +38,8 @@ impl Venue {
     pub(super) fn start_with(plan: LocalPlan, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<Self> {
         let directory = temporary_directory()?;
         let plan = LocalPlan { webs: 1, admin: true, ..plan };
-        let configuration = Configuration::load(&plan.write(directory.path())?)?;
+        let configuration =
+            Configuration::load(&super::build_rules::write_plan(&plan, directory.path(), binaries)?)?;
         let web = configuration.node("web-1").context("a web node is planned")?;
         let admin = web.listeners.admin.context("the web node has no `admin`")?.to_string().parse()?;
         let api = web.api.context("it has that address")?;

@@ -91,7 +91,8 @@ fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown)
     let local_events = super::build_rules::of(binaries)?.has_local_events();
     let plan =
         LocalPlan { webs: 1, event_journals: 2, local_events, more, ..LocalPlan::of(Shape::ThreeHosts) };
-    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    let configuration =
+        Configuration::load(&super::build_rules::write_plan(&plan, directory.path(), binaries)?)?;
     let api = configuration.nodes_of(Role::Web).find_map(|web| web.api).context("a web node is planned")?;
     let mut cluster = LocalCluster::start(configuration, binaries)?;
     cluster.wait_until_ready(shutdown)?;

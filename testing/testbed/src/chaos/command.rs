@@ -234,14 +234,11 @@ impl ChaosArgs {
         directory.finish(judged, &mut out)
     }
 
-    /// Writes the configuration. Release 0.6.0 lacks two of its values, so it gets the nearest ones that it has.
     fn write_plan(&self, plan: &LocalPlan, directory: &Path) -> anyhow::Result<PathBuf> {
-        let path = plan.write(directory)?;
-        if self.other_binaries.is_some() {
-            let text = std::fs::read_to_string(&path)?.replace("by_hand = true", "zone = \"UTC\"");
-            std::fs::write(&path, text.replace("corridor = \"none\"", "corridor = \"100%\""))?;
+        match &self.other_binaries {
+            Some(binaries) => crate::bench::build_rules::write_plan(plan, directory, binaries),
+            None => plan.write(directory),
         }
-        Ok(path)
     }
 
     fn run_on(

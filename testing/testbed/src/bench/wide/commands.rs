@@ -22,6 +22,7 @@ pub(super) fn all(filled: &Filled, table: &mut Table<'_>) -> anyhow::Result<()> 
     let log = configuration.data_of(configuration.node("logger-1")?).join("log");
     let (log, recently) = (log.to_str().context("the path is no text")?, filled.recently.to_string());
     let config = configuration.path.to_str().context("the path is no text")?;
+    let is_old = filled.rules <= wire::Rules(10);
     for command in [
         "status --once --config {config}",
         "limits --config {config}",
@@ -51,7 +52,12 @@ pub(super) fn all(filled: &Filled, table: &mut Table<'_>) -> anyhow::Result<()> 
         let name = command.split(" --config").next().unwrap_or(command);
         table.time(&format!("lockstep {name}"), || {
             let output = Command::new(&filled.program)
-                .args(command.split(' ').flat_map(expand))
+                .args(
+                    command
+                        .split(' ')
+                        .filter(|word| !is_old || *word != "--add-to-balances")
+                        .flat_map(expand),
+                )
                 .envs([("API", format!("http://{}", filled.venue.api)), ("TOKEN", token_of(1))])
                 .current_dir(directory.path())
                 .stdin(Stdio::null())

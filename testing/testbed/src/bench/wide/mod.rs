@@ -83,6 +83,8 @@ struct Filled {
     customers: Vec<String>,
     /// A time before the latest tenth of the last transfers.
     recently: jiff::Timestamp,
+    /// The newest rules that the measured build knows.
+    rules: wire::Rules,
 }
 
 impl Filled {
@@ -120,7 +122,8 @@ pub(super) fn run(args: &WideArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     );
     let binaries = args.binaries.clone().map_or_else(binaries_beside_this_one, Ok)?;
     let directory = temporary_directory()?;
-    let receiver = WebhookReceiver::start(directory.path(), build_rules::of(&binaries)?)?;
+    let rules = build_rules::of(&binaries)?;
+    let receiver = WebhookReceiver::start(directory.path(), rules)?;
     let more = format!(
         "[fix]\nmax_rate = 0\nhard_rate = 0\n{NO_RATE_LIMITS}max_per_address = 4000\n{}",
         receiver.setting()
@@ -128,7 +131,7 @@ pub(super) fn run(args: &WideArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     let plan = LocalPlan { sessions: 1, reporters: 1, more, ..LocalPlan::of(Shape::ThreeHosts) };
     let venue = Venue::start_with(plan, &binaries, shutdown)?;
     let (program, recently) = (binaries.join("lockstep"), jiff::Timestamp::UNIX_EPOCH);
-    let mut filled = Filled { venue, program, customers: Vec::new(), recently };
+    let mut filled = Filled { venue, program, customers: Vec::new(), recently, rules };
     filled.prepare()?;
     let payments = Payments::start(&binaries, directory.path(), &mut filled.venue)?;
 

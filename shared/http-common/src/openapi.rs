@@ -20,6 +20,7 @@ pub fn for_generators(mut document: Value) -> Value {
     document["components"]["schemas"] = adapted.collect::<Map<_, _>>().into();
     adapt_schemas("", &mut document);
     mark_internal_schemas(&mut document);
+    open_response_schemas(&mut document);
     document
 }
 
@@ -86,6 +87,24 @@ fn adapt_schemas(name: &str, part: &mut Value) {
         }
         Value::Array(items) => items.iter_mut().for_each(|inner| adapt_schemas("", inner)),
         _ => {}
+    }
+}
+
+/// A generated client rejects unknown fields where a schema forbids them, but later releases add fields to responses.
+fn open_response_schemas(document: &mut Value) {
+    let operations = document["paths"]
+        .as_object()
+        .into_iter()
+        .flat_map(Map::values)
+        .filter_map(Value::as_object)
+        .flat_map(Map::values);
+    let responses = operations
+        .filter(|operation| operation["x-internal"] != true)
+        .map(|operation| &operation["responses"]);
+    for name in schemas_used_by(responses.collect(), &document["components"]["schemas"]) {
+        if let Some(schema) = document["components"]["schemas"][name].as_object_mut() {
+            schema.retain(|key, value| key != "additionalProperties" || *value != false);
+        }
     }
 }
 
@@ -172,6 +191,19 @@ mod tests {
             json!({ "oneOf": [named("Order"), { "type": "null" }], "x-internal": true })
         );
         assert_eq!(schemas["Order"].get("x-internal"), None);
+    }
+
+    #[test]
+    fn only_requests_forbid_unknown_fields() {
+        let (named, closed) = (
+            |name: &str| json!({ "$ref": format!("{SCHEMAS}{name}") }),
+            json!({ "additionalProperties": false }),
+        );
+        let document = for_generators(json!({
+            "paths": { "/": { "post": { "requestBody": named("Request"), "responses": named("Tier") } } },
+            "components": { "schemas": { "Request": closed, "Tier": closed } },
+        }));
+        assert_eq!(document["components"]["schemas"], json!({ "Request": closed, "Tier": {} }));
     }
 
     #[test]

@@ -87,7 +87,8 @@ fn stream(api: SocketAddrV4, clock: Clock, until: Nanos) -> anyhow::Result<usize
 fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; 3]> {
     let directory = temporary_directory()?;
     // Release 0.6.0 does not sync by default.
-    let more = "[log]\ndurability = \"synced\"\n[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n".to_owned()
+    let more = "[log]\ndurability = \"synced\"\n[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n"
+        .to_owned()
         + &super::resting::limits(seconds * MAX_RATE);
     let local_events = super::build_rules::of(binaries)?.has_local_events();
     let plan =

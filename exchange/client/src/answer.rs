@@ -3,8 +3,8 @@
 use sbe::accounts::{AccountReport, AccountRequest};
 use sbe::attributes::{AttributedOrder, AttributedReplace};
 use sbe::contracts::{
-    Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest, ReduceOnlyNotice,
-    Settlement,
+    Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest, Questions,
+    QuestionsRequest, ReduceOnlyNotice, Settlement,
 };
 use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
@@ -41,6 +41,8 @@ macro_rules! requests {
             },
             /// See [`ContractsRequest`].
             Contracts(ContractsRequest),
+            /// See [`QuestionsRequest`].
+            Questions(QuestionsRequest),
         }
 
         $(impl From<$name> for Request {
@@ -56,6 +58,7 @@ macro_rules! requests {
                     Self::ReferenceData(request) => request.encode(to),
                     Self::Markets(request) => request.encode(to),
                     Self::Contracts(request) => request.encode(to),
+                    Self::Questions(request) => request.encode(to),
                     Self::Dated { first_attempt, request } => {
                         let mut encoded = Vec::new();
                         request.encode(&mut encoded);
@@ -69,7 +72,7 @@ macro_rules! requests {
             pub(crate) fn id(&self) -> Option<&Text> {
                 match self {
                     $(Self::$name(request) => Some(&request.request_id),)*
-                    Self::ReferenceData(_) | Self::Markets(_) | Self::Contracts(_) => None,
+                    Self::ReferenceData(_) | Self::Markets(_) | Self::Contracts(_) | Self::Questions(_) => None,
                     Self::Dated { request, .. } => request.id(),
                 }
             }
@@ -107,6 +110,7 @@ impl Request {
                 | Self::Markets(_)
                 | Self::AccountRequest(_)
                 | Self::Contracts(_)
+                | Self::Questions(_)
                 | Self::PositionsRequest(_)
         )
     }
@@ -135,6 +139,8 @@ pub enum Answer {
     Account(AccountReport),
     /// The terms of contracts that were asked for.
     Contracts(Contracts),
+    /// One page of the events and announced results of contracts.
+    Questions(Questions),
     /// The positions in contracts that were asked for.
     Positions(PositionsReport),
     /// With [lean reports](crate::Config::lean_reports), the usual answer to a new order, cancel or replace.

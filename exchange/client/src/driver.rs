@@ -9,7 +9,7 @@ use crate::{
     Answer, Config, Connector, Error, OperationResult, Operations, Output, Report, Request, Session, Stream,
 };
 use exchange_messages::InstrumentId;
-use sbe::contracts::{ContractTerms, ContractsRequest};
+use sbe::contracts::{ContractTerms, ContractsRequest, Question, QuestionsRequest};
 use sbe::markets::{Market, MarketsRequest};
 use sbe::session::{ReferenceData, ReferenceDataRequest};
 use std::future::poll_fn;
@@ -184,6 +184,24 @@ impl Client {
                 return Err(Error::Unknown);
             };
             all.extend(page.contract_list);
+            request.first_instrument = page.next_instrument;
+            if page.next_instrument == InstrumentId(0) {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// The event, start and announced result of each contract. It needs gateways of 0.7.0 or later.
+    ///
+    /// # Errors
+    /// No gateway has answered.
+    pub async fn questions(&self) -> Result<Vec<Question>, Error> {
+        let (mut all, mut request) = (Vec::new(), QuestionsRequest::default());
+        loop {
+            let Answer::Questions(page) = self.request(Request::Questions(request)).await? else {
+                return Err(Error::Unknown);
+            };
+            all.extend(page.question_list);
             request.first_instrument = page.next_instrument;
             if page.next_instrument == InstrumentId(0) {
                 return Ok(all);

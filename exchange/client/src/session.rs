@@ -352,6 +352,9 @@ impl<T> Session<T> {
                 self.advance(now, report.report);
                 self.answer(&report.request_id, SessionId(0), || Answer::Account(report.clone()));
             }
+            GatewayMessage::Questions(page) => {
+                self.requests.handle_direct_answer(page.message_number, Ok(Answer::Questions(page)));
+            }
             GatewayMessage::Contracts(page) => {
                 self.requests.handle_direct_answer(page.message_number, Ok(Answer::Contracts(page)));
             }

@@ -41,6 +41,44 @@ records! {
         description: Text,
     }
 
+    /// Asks for the events and the announced results of contracts.
+    #[derive(Copy, Default)]
+    QuestionsRequest = 54 {
+        /// The contracts from this number on; 0 for the first ones.
+        first_instrument: InstrumentId,
+    }
+
+    /// What up to 500 contracts have beside their ContractTerms.
+    #[derive(Default)]
+    Questions = 55 {
+        /// The number of the request on this connection.
+        message_number: u64,
+        /// The `first_instrument` of a request for the rest; 0 if there are no more.
+        next_instrument: InstrumentId,
+        /// By number.
+        question_list: Vec<Question>,
+    }
+
+    /// A contract as a question of a prediction market.
+    Question {
+        /// Its number.
+        instrument: InstrumentId,
+        /// When trading starts, in nanoseconds since 1970; 0 if it started with the listing.
+        start: Nanos,
+        /// The nanoseconds from the announcement of a result to its payment.
+        waiting_time: Nanos,
+        /// Whether a result is announced and has not begun to pay. An operator can still stop it.
+        is_announced: bool,
+        /// Whether the result is void.
+        is_void: bool,
+        /// The price of the announced result; otherwise 0.
+        announced_price: Price,
+        /// When the announced result pays, in nanoseconds since 1970; 0 if there is none, or a halt holds it.
+        payment_time: Nanos,
+        /// The symbol of the event of which it is an outcome; empty for none.
+        event_symbol: Text,
+    }
+
     /// Asks for the positions in contracts of one of the participant's accounts. A RequestRejected for it has the kind
     /// OpenOrders.
     #[derive(Default)]

@@ -74,6 +74,7 @@ record::families! {
         ledger::LedgerBatch,
         ledger::EncodedLedgerBatch,
         contracts::ContractsRequest,
+        contracts::QuestionsRequest,
         contracts::PositionsRequest,
     }
 
@@ -100,6 +101,7 @@ record::families! {
         ledger::LedgerResults,
         ledger::HoldEnded,
         contracts::Contracts,
+        contracts::Questions,
         contracts::PositionsReport,
         contracts::PositionUpdate,
         contracts::ReduceOnlyNotice,

@@ -6,9 +6,9 @@ use crate::poss_dup::end_day;
 use cluster::AdminCommand;
 use exchange_messages::ExchangeEvent;
 use exchange_messages::command::{
-    DefineAccount, EndContract, ListContract, MoveMoney, SetDropCopy, SettleContract,
+    DefineAccount, EndContract, ListContract, MoveMoney, SetDropCopy, SettleContract, StopResult,
 };
-use exchange_messages::contracts::{MAX_DESCRIPTION_LEN, PositionShrank};
+use exchange_messages::contracts::{MAX_DESCRIPTION_LEN, PositionShrank, QuestionTerms};
 use exchange_messages::event::{FIRST_SKIPPABLE_KIND, InstrumentDefined};
 use exchange_messages::terms::{DropCopy, MassScope, Transfer};
 use exchange_messages::{
@@ -19,6 +19,7 @@ use wire::{AttachmentBuffer, Nanos};
 
 pub(crate) const QUESTION: &str = "Will it rain in Zürich? 58=no";
 pub(crate) const EXPIRY: Nanos = Nanos(START.0 + 3_600 * Nanos::SECOND.0);
+pub(crate) const WAIT: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// The clients that trade for the accounts 11 and 21, and the one that gets copies of the first one's reports.
 const LONG: usize = 0;
 const SHORT: usize = 2;
@@ -26,6 +27,23 @@ const READER: usize = 3;
 
 /// Lists a contract in USD with a cap of 1.00.
 pub(crate) fn list(harness: &mut Harness, symbol: &str, description: &str) -> InstrumentId {
+    list_with(harness, symbol, description, AttachmentBuffer::default())
+}
+
+/// Lists the only outcome of the event `WEATHER`, whose result waits for a minute.
+pub(crate) fn list_outcome(harness: &mut Harness) -> InstrumentId {
+    let (event, mut attached) = (Symbol::new(b"WEATHER").unwrap(), AttachmentBuffer::default());
+    attached.add(&QuestionTerms { event, wait: WAIT, ..QuestionTerms::default() });
+    attached.add_bytes(AttachmentKind::EventTitle, b"The weather");
+    list_with(harness, "RAIN", "Rain", attached)
+}
+
+fn list_with(
+    harness: &mut Harness,
+    symbol: &str,
+    description: &str,
+    mut attached: AttachmentBuffer,
+) -> InstrumentId {
     let listing = ListContract {
         symbol: Symbol::new(symbol.as_bytes()).unwrap(),
         currency: CurrencyId(1),
@@ -37,7 +55,6 @@ pub(crate) fn list(harness: &mut Harness, symbol: &str, description: &str) -> In
         expiry: EXPIRY,
         act: act(),
     };
-    let mut attached = AttachmentBuffer::default();
     attached.add_bytes(AttachmentKind::Description, description.as_bytes());
     harness.core.stamp_operator_command(harness.now, AdminCommand::of(&listing).with(attached.get()));
     harness.settle();
@@ -75,6 +92,27 @@ fn trade(harness: &mut Harness, id: &str, (buyer, seller): (usize, usize), terms
 
 fn ask_for_positions(harness: &mut Harness, client: usize, fields: &str) {
     ask(harness, client, "AN", &format!("710=p|724=0|581=3|715=20270115|60=20270115-08:00:00|{fields}"));
+}
+
+#[test]
+fn a_definition_shows_an_announced_result_until_it_is_stopped_also_after_a_snapshot() {
+    let mut harness = Harness::with(HarnessConfig::default());
+    let instrument = list_outcome(&mut harness);
+    settle(&mut harness, instrument, 0);
+    harness.take_snapshot();
+    harness.core.forget_published();
+    harness.restart(0, false);
+    harness.settle();
+    harness.log_on([LONG]);
+    let define = |harness: &mut Harness| {
+        ask(harness, LONG, "c", "320=r|321=0|55=RAIN");
+        harness.take_messages(LONG).pop().unwrap().get(58).to_owned()
+    };
+    let text = define(&mut harness);
+    assert!(text.contains("; event WEATHER; announced price 0.00; payment 20270115-08:01:"), "{text}");
+    harness.core.submit_extra(harness.now, &StopResult { instrument, act: act() });
+    harness.settle();
+    assert!(define(&mut harness).ends_with("; event WEATHER"));
 }
 
 #[test]

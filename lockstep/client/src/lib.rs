@@ -30,8 +30,8 @@ pub use client::{
 pub use sbe::accounts::{AccountReport, AccountRequest, Balance, Position};
 pub use sbe::attributes::{AttributeValue, AttributedOrder, AttributedReplace};
 pub use sbe::contracts::{
-    ContractTerms, Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest,
-    ReduceOnlyNotice, Settlement, ValuedPosition,
+    ContractTerms, Contracts, ContractsRequest, PositionUpdate, PositionsReport, PositionsRequest, Question,
+    Questions, QuestionsRequest, ReduceOnlyNotice, Settlement, ValuedPosition,
 };
 pub use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails, Party, ShortSale};
 pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};

@@ -216,6 +216,9 @@ impl RequestReader<'_> {
             ClientMessage::ContractsRequest(request) => {
                 Request::Definitions(DefinitionsRequest::Contracts(request.first_instrument))
             }
+            ClientMessage::QuestionsRequest(request) => {
+                Request::Definitions(DefinitionsRequest::Questions(request.first_instrument))
+            }
             ClientMessage::OrderStatusRequest(query) => Request::Status(StatusRequest {
                 session,
                 client_seq,

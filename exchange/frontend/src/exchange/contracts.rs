@@ -1,7 +1,7 @@
 //! What a gateway knows about contracts, beyond the terms that every instrument has.
 
 use super::reference_data::Notation;
-use exchange_messages::contracts::Contract;
+use exchange_messages::contracts::{Announcement, Contract, QuestionTerms};
 use exchange_messages::{InstrumentId, contracts};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -16,6 +16,10 @@ const MAX_REMOVED: usize = 1 << 16;
 pub(crate) struct ListedContract {
     pub(crate) contract: Contract,
     pub(crate) description: Box<str>,
+    /// A contract that was listed under rules 10 has none.
+    pub(crate) question: Option<QuestionTerms>,
+    /// The result that waits for its payment, or that was void.
+    pub(crate) result: Option<Announcement>,
 }
 
 impl ListedContract {
@@ -24,6 +28,8 @@ impl ListedContract {
         Some(Self {
             contract: attached.value()?,
             description: contracts::Text::Description.of(attached).into(),
+            question: attached.value(),
+            result: attached.value(),
         })
     }
 }

@@ -115,11 +115,13 @@ impl Instruments {
         self.contracts.extend(ListedContract::attached(attached).map(|listed| (instrument.id, listed)));
     }
 
-    /// Updates a contract's expiry and state, or evicts it once the engine has removed it.
-    pub(crate) fn change_contract(&mut self, changed: &ContractChanged) {
+    /// Updates a contract's expiry, state and result, or evicts it once the engine has removed it.
+    pub(crate) fn change_contract(&mut self, changed: &ContractChanged, attached: Attachments<'_>) {
         let ContractChanged { instrument: id, contract, .. } = *changed;
         if contract.state != ContractState::Removed {
-            self.contracts.entry(id).and_modify(|listed| listed.contract = contract);
+            self.contracts
+                .entry(id)
+                .and_modify(|listed| (listed.contract, listed.result) = (contract, attached.value()));
         } else if let Some(instrument) = self.by_id.remove(&id) {
             self.by_symbol.remove(&instrument.symbol);
             self.contracts.remove(&id);

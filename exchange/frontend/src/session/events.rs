@@ -205,7 +205,7 @@ impl ClientSessions {
                 self.report_phase(now, changed.instrument, event.attachments().value());
             }
             EventData::ContractChanged(changed) => {
-                self.exchange.instruments.change_contract(changed);
+                self.exchange.instruments.change_contract(changed, event.attachments());
                 if changed.contract.state == ContractState::Removed {
                     self.subscriptions.remove_instrument(changed.instrument);
                 }

@@ -1,19 +1,19 @@
 //! Contracts over the binary protocol.
 
 use super::{Peer, order, start};
-use crate::contracts::{EXPIRY, QUESTION, list, settle};
+use crate::contracts::{EXPIRY, QUESTION, WAIT, list, list_outcome, settle};
 use crate::poss_dup::end_day;
 use exchange_messages::attributes::REDUCE_ONLY;
 use exchange_messages::contracts::{ContractState, MAX_DESCRIPTION_LEN, PositionShrank};
 use exchange_messages::terms::Side;
 use exchange_messages::{AccountId, InstrumentId, Money, Price};
 use sbe::GatewayMessage::{
-    AccountReport, Contracts, ExecutionReport, PositionUpdate, PositionsReport, ReduceOnlyNotice,
+    AccountReport, Contracts, ExecutionReport, PositionUpdate, PositionsReport, Questions, ReduceOnlyNotice,
     RequestRejected, Settlement,
 };
 use sbe::accounts::AccountRequest;
 use sbe::attributes::{AttributeValue, AttributedOrder};
-use sbe::contracts::{ContractsRequest, PositionsRequest, ValuedPosition};
+use sbe::contracts::{ContractsRequest, PositionsRequest, QuestionsRequest, ValuedPosition};
 use sbe::orders::NewOrder;
 use sbe::session::Logon;
 
@@ -42,6 +42,26 @@ fn terms_come_in_pages_that_fit_a_message_and_end_with_the_removal() {
     assert_eq!((last.instrument, last.state, last.final_price), (ids[0], ContractState::Settled, Price(30)));
     end_day(harness);
     assert!(matches!(&peer.ask(harness, &rest)[..], [Contracts(page)] if page.contract_list.is_empty()));
+}
+
+#[test]
+fn a_question_shows_its_event_and_its_announced_result() {
+    let harness = &mut start();
+    let rain = list_outcome(harness);
+    let (peer, _) = Peer::log_on(harness, 0, "CLIENT1");
+    for is_announced in [false, true] {
+        let [Questions(page)] = &peer.ask(harness, &QuestionsRequest::default())[..] else { panic!() };
+        let [question] = &page.question_list[..] else { panic!("{page:?}") };
+        assert_eq!(
+            (question.instrument, question.waiting_time, &question.event_symbol),
+            (rain, WAIT, &"WEATHER".into())
+        );
+        assert_eq!(
+            (question.is_announced, question.payment_time > harness.now),
+            (is_announced, is_announced)
+        );
+        settle(harness, rain, 0);
+    }
 }
 
 #[test]

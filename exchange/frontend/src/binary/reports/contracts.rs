@@ -5,18 +5,24 @@ use super::text;
 use crate::binary::connection::BinaryConnection;
 use crate::exchange::contracts::ListedContract;
 use crate::exchange::reference_data::Instruments;
-use exchange_messages::contracts::{Contract, ContractHolding, PositionChange, PositionShrank, ReduceOnly};
+use exchange_messages::contracts::{
+    Contract, ContractHolding, ContractState, PositionChange, PositionShrank, ReduceOnly,
+};
 use exchange_messages::event::{MassStatusRejected, PositionSettled};
 use exchange_messages::holdings::NextHolding;
-use exchange_messages::{AttachmentKind, InstrumentId};
+use exchange_messages::{AttachmentKind, InstrumentId, Price};
 use sbe::contracts::{
-    ContractTerms, Contracts, PositionUpdate, PositionsReport, ReduceOnlyNotice, Settlement, ValuedPosition,
+    ContractTerms, Contracts, PositionUpdate, PositionsReport, Question, Questions, ReduceOnlyNotice,
+    Settlement, ValuedPosition,
 };
 use wire::event::EventHeader;
 use wire::{Attachments, Event, Nanos};
 
 /// The maximum number of contracts per Contracts message. They fit even with the longest descriptions.
 const MAX_CONTRACTS: usize = 50;
+
+/// The maximum number of contracts per Questions message.
+const MAX_QUESTIONS: usize = 500;
 
 /// One page of contracts, from the id `first` on.
 pub(super) fn terms(message_number: u64, first: InstrumentId, known: &Instruments) -> Contracts {
@@ -37,6 +43,31 @@ pub(super) fn terms(message_number: u64, first: InstrumentId, known: &Instrument
         message_number,
         next_instrument: rest.next().map_or(InstrumentId(0), |(id, _)| *id),
         contract_list,
+    }
+}
+
+/// One page of questions, from the id `first` on.
+pub(super) fn questions(message_number: u64, first: InstrumentId, known: &Instruments) -> Questions {
+    let entry = |(&instrument, listed): (&InstrumentId, &ListedContract)| {
+        let terms = listed.question.unwrap_or_default();
+        let waiting = listed.result.filter(|_| listed.contract.state == ContractState::Ended);
+        Question {
+            instrument,
+            start: terms.start,
+            waiting_time: terms.wait,
+            is_announced: waiting.is_some(),
+            is_void: listed.result.is_some_and(|result| result.is_void != 0),
+            announced_price: waiting.map_or(Price(0), |result| result.price),
+            payment_time: waiting.and_then(|result| result.payment_time()).unwrap_or(Nanos(0)),
+            event_symbol: terms.event.as_bytes().into(),
+        }
+    };
+    let mut rest = known.contracts_from(first);
+    let question_list = rest.by_ref().take(MAX_QUESTIONS).map(entry).collect();
+    Questions {
+        message_number,
+        next_instrument: rest.next().map_or(InstrumentId(0), |(id, _)| *id),
+        question_list,
     }
 }
 

@@ -48,6 +48,9 @@ pub(crate) fn answer(
         DefinitionsRequest::Contracts(first) => {
             connection.send(now, &super::contracts::terms(message_number, first, known));
         }
+        DefinitionsRequest::Questions(first) => {
+            connection.send(now, &super::contracts::questions(message_number, first, known));
+        }
         DefinitionsRequest::Phases(true) => {
             known.iter().for_each(|found| report_phase(connection, now, found, None));
         }

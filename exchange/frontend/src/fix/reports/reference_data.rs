@@ -215,6 +215,9 @@ fn terms(
         text.extend_from_slice(b"; expiry ");
         timestamp::write(&mut text, expiry);
     }
+    if let Some(listed) = listed {
+        write_question(&mut text, listed, decimals);
+    }
     if let Some(price) = final_price {
         text.extend_from_slice(b"; final price ");
         decimal::write_scaled(&mut text, price.0, decimals);
@@ -249,6 +252,31 @@ fn terms(
     for &TickBand { from, tick } in market.ticks() {
         f.decimal(tags::START_TICK_PRICE_RANGE, from.0, decimals);
         f.decimal(tags::TICK_INCREMENT, tick.0, decimals);
+    }
+}
+
+/// Describes a contract's event and start, and its result before the payment.
+fn write_question(text: &mut Vec<u8>, listed: &ListedContract, decimals: u8) {
+    if let Some(question) = listed.question.filter(|question| !question.event.is_empty()) {
+        text.extend_from_slice(b"; event ");
+        text.extend_from_slice(question.event.as_bytes());
+    }
+    if let Some(start) = listed.question.map(|question| question.start).filter(|start| *start != Nanos(0)) {
+        text.extend_from_slice(b"; start ");
+        timestamp::write(text, start);
+    }
+    let Some(result) = listed.result else { return };
+    if result.is_void != 0 {
+        text.extend_from_slice(b"; void");
+    }
+    if listed.contract.state == ContractState::Ended {
+        text.extend_from_slice(b"; announced price ");
+        decimal::write_scaled(text, { result.price }.0, decimals);
+        text.extend_from_slice(b"; payment ");
+        match result.payment_time() {
+            Some(time) => timestamp::write(text, time),
+            None => text.extend_from_slice(b"held"),
+        }
     }
 }
 

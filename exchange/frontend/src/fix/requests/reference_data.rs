@@ -30,6 +30,8 @@ pub(crate) enum DefinitionsRequest {
     Markets(InstrumentId),
     /// Requests the terms of contracts, starting at this one.
     Contracts(InstrumentId),
+    /// The events and announced results of the contracts from this one on.
+    Questions(InstrumentId),
     /// Subscribes to trading phase changes (true) or unsubscribes (false).
     Phases(bool),
 }

@@ -30,12 +30,15 @@ pub(crate) fn list(harness: &mut Harness, symbol: &str, description: &str) -> In
     list_with(harness, symbol, description, AttachmentBuffer::default())
 }
 
-/// Lists the only outcome of the event `WEATHER`, whose result waits for a minute.
+/// Lists two outcomes of the event `WEATHER`, whose results wait for a minute. Returns `RAIN`, which can settle alone at 0.
 pub(crate) fn list_outcome(harness: &mut Harness) -> InstrumentId {
-    let (event, mut attached) = (Symbol::new(b"WEATHER").unwrap(), AttachmentBuffer::default());
-    attached.add(&QuestionTerms { event, wait: WAIT, ..QuestionTerms::default() });
-    attached.add_bytes(AttachmentKind::EventTitle, b"The weather");
-    list_with(harness, "RAIN", "Rain", attached)
+    let [_, rain] = [("SUN", "The weather"), ("RAIN", "")].map(|(symbol, title)| {
+        let (event, mut attached) = (Symbol::new(b"WEATHER").unwrap(), AttachmentBuffer::default());
+        attached.add(&QuestionTerms { event, wait: WAIT, ..QuestionTerms::default() });
+        attached.add_bytes(AttachmentKind::EventTitle, title.as_bytes());
+        list_with(harness, symbol, symbol, attached)
+    });
+    rain
 }
 
 fn list_with(

@@ -32,7 +32,7 @@ fn message(template: u8, block_len: u8, random: &mut SmallRng) -> Vec<u8> {
 fn no_bytes_break_the_decoder_and_every_message_survives_a_round_trip() {
     let (mut random, mut decoded) = (SmallRng::seed_from_u64(45), BTreeSet::new());
     for round in 0..20_000_u32 {
-        let (template, block_len) = ((round % 55) as u8, random.random());
+        let (template, block_len) = ((round % 57) as u8, random.random());
         let bytes = [message(template, block_len, &mut random), message(4, 1, &mut random)].concat();
         target::run(&bytes);
         if let Ok(Some(frame)) = sbe::scan(&bytes)

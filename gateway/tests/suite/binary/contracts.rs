@@ -51,7 +51,7 @@ fn a_question_shows_its_event_and_its_announced_result() {
     let (peer, _) = Peer::log_on(harness, 0, "CLIENT1");
     for is_announced in [false, true] {
         let [Questions(page)] = &peer.ask(harness, &QuestionsRequest::default())[..] else { panic!() };
-        let [question] = &page.question_list[..] else { panic!("{page:?}") };
+        let [question, _] = &page.question_list[..] else { panic!("{page:?}") };
         assert_eq!(
             (question.instrument, question.waiting_time, &question.event_symbol),
             (rain, WAIT, &"WEATHER".into())

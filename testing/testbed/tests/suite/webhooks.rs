@@ -78,7 +78,13 @@ impl Receiver {
 
     /// The attempts with this transfer.
     fn attempts_of(&self, transfer: &str) -> Vec<Attempt> {
-        let has_it = |attempt: &Attempt| attempt.body["data"]["postings"][0]["transaction_id"] == transfer;
+        let has_it = |attempt: &Attempt| {
+            attempt.body["data"]["postings"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .any(|it| it["transaction_id"] == transfer)
+        };
         self.attempts().into_iter().filter(has_it).collect()
     }
 

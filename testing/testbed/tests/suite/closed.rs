@@ -104,6 +104,38 @@ fn a_restored_cluster_neither_trades_nor_pays_nor_runs_timers_until_it_is_opened
 }
 
 #[test]
+fn a_wrong_result_does_not_pay_when_a_restore_has_lost_its_stop() {
+    let mut hosts = Hosts::new(1, "");
+    // The backup is a day old, so the result's waiting time of an hour has passed when it is restored.
+    [0, 1].into_iter().for_each(|host| hosts.set_clock(host, -DAY_SECONDS));
+    hosts.start_all();
+    let operate = |hosts: &Hosts, words: &str| hosts.console(&format!("{words} {OPERATOR} --yes"));
+    let rain = |hosts: &Hosts| {
+        serde_json::from_str::<Value>(&hosts.console("contract show RAIN --json")).unwrap()["contracts"][0]
+            .take()
+    };
+    operate(&hosts, "contract list RAIN --description Rain? --currency USD --expiry 7d");
+    operate(&hosts, "contract end RAIN");
+    operate(&hosts, "contract settle RAIN --price 1");
+    hosts.console("backup --to copy");
+    operate(&hosts, "contract stop RAIN");
+    assert_eq!(rain(&hosts)["state"], "ended");
+    hosts.stop_all();
+
+    [0, 1].into_iter().for_each(|host| hosts.set_clock(host, 0));
+    hosts.console("restore --from copy --accept-loss");
+    hosts.start_all();
+    assert_eq!(rain(&hosts)["state"], "announced");
+    hosts.open();
+    // This command is logged after the opening, at the present time, so an overdue payment would have begun.
+    operate(&hosts, "deposit 1 5 USD");
+    assert_eq!(rain(&hosts)["state"], "announced");
+    operate(&hosts, "contract stop RAIN");
+    let stopped = rain(&hosts);
+    assert_eq!((&stopped["state"], &stopped["final_price"]), (&json!("ended"), &Value::Null));
+}
+
+#[test]
 fn an_accepted_loss_closes_a_running_cluster_and_a_failover_neither_closes_nor_opens_it() {
     let mut hosts = Hosts::new(3, "");
     hosts.start_all();

@@ -139,7 +139,7 @@ pub enum Answer {
     Account(AccountReport),
     /// The terms of contracts that were asked for.
     Contracts(Contracts),
-    /// One page of the events and announced results of contracts.
+    /// One page of the contracts' prediction-market details.
     Questions(Questions),
     /// The positions in contracts that were asked for.
     Positions(PositionsReport),

@@ -191,7 +191,8 @@ impl Client {
         }
     }
 
-    /// The event, start and announced result of each contract. It needs gateways of 0.7.0 or later.
+    /// Fetches the prediction-market details of every contract, such as a final price that is announced but not yet paid.
+    /// Gateways before 0.7.0 do not support this request.
     ///
     /// # Errors
     /// No gateway has answered.

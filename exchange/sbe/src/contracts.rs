@@ -41,41 +41,41 @@ records! {
         description: Text,
     }
 
-    /// Asks for the events and the announced results of contracts.
+    /// Asks for the prediction-market details of contracts: their groups of outcomes, start times and announced results.
     #[derive(Copy, Default)]
     QuestionsRequest = 54 {
-        /// The contracts from this number on; 0 for the first ones.
+        /// The lowest instrument number to return. Use 0 for the first page.
         first_instrument: InstrumentId,
     }
 
-    /// What up to 500 contracts have beside their ContractTerms.
+    /// One page of the response to a QuestionsRequest, with up to 500 contracts.
     #[derive(Default)]
     Questions = 55 {
         /// The number of the request on this connection.
         message_number: u64,
-        /// The `first_instrument` of a request for the rest; 0 if there are no more.
+        /// Pass this as `first_instrument` to get the next page. It is 0 on the last page.
         next_instrument: InstrumentId,
-        /// By number.
+        /// Ordered by instrument number.
         question_list: Vec<Question>,
     }
 
-    /// A contract as a question of a prediction market.
+    /// The prediction-market details of one contract.
     Question {
-        /// Its number.
+        /// The contract's instrument number.
         instrument: InstrumentId,
         /// When trading starts, in nanoseconds since 1970; 0 if it started with the listing.
         start: Nanos,
-        /// The nanoseconds from the announcement of a result to its payment.
+        /// The delay between announcing a result and paying it, in nanoseconds.
         waiting_time: Nanos,
-        /// Whether a result is announced and has not begun to pay. An operator can still stop it.
+        /// Whether a final price has been announced but not yet paid. An operator can still withdraw it.
         is_announced: bool,
         /// Whether the result is void.
         is_void: bool,
-        /// The price of the announced result; otherwise 0.
+        /// The announced final price. It is 0 unless `is_announced` is set.
         announced_price: Price,
-        /// When the announced result pays, in nanoseconds since 1970; 0 if there is none, or a halt holds it.
+        /// When positions will be paid, in nanoseconds since 1970. It is 0 unless `is_announced` is set, and while the contract is halted.
         payment_time: Nanos,
-        /// The symbol of the event of which it is an outcome; empty for none.
+        /// The symbol of the contract's event, which is a group of mutually exclusive outcomes. Empty for a standalone contract.
         event_symbol: Text,
     }
 

@@ -30,7 +30,8 @@ pub(crate) fn list(harness: &mut Harness, symbol: &str, description: &str) -> In
     list_with(harness, symbol, description, AttachmentBuffer::default())
 }
 
-/// Lists two outcomes of the event `WEATHER`, whose results wait for a minute. Returns `RAIN`, which can settle alone at 0.
+/// Lists the mutually exclusive contracts `SUN` and `RAIN`, which pay a minute after their result is announced. Returns `RAIN`.
+/// `SUN` is needed because the last open outcome of an event cannot be settled at 0 by itself.
 pub(crate) fn list_outcome(harness: &mut Harness) -> InstrumentId {
     let [_, rain] = [("SUN", "The weather"), ("RAIN", "")].map(|(symbol, title)| {
         let (event, mut attached) = (Symbol::new(b"WEATHER").unwrap(), AttachmentBuffer::default());

@@ -90,7 +90,8 @@ fn adapt_schemas(name: &str, part: &mut Value) {
     }
 }
 
-/// A generated client rejects unknown fields where a schema forbids them, but later releases add fields to responses.
+/// Removes `additionalProperties: false` from the schemas of responses. With it, a generated client would fail as soon as
+/// a later release adds a field.
 fn open_response_schemas(document: &mut Value) {
     let operations = document["paths"]
         .as_object()

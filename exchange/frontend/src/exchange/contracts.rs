@@ -16,9 +16,9 @@ const MAX_REMOVED: usize = 1 << 16;
 pub(crate) struct ListedContract {
     pub(crate) contract: Contract,
     pub(crate) description: Box<str>,
-    /// A contract that was listed under rules 10 has none.
+    /// `None` for a contract listed before rules 11, which has no group of outcomes, start time or payment delay.
     pub(crate) question: Option<QuestionTerms>,
-    /// The result that waits for its payment, or that was void.
+    /// The announced final price, until it is paid. A void result is kept after that, so that it still shows as void.
     pub(crate) result: Option<Announcement>,
 }
 

@@ -15,8 +15,8 @@ pub(super) fn of(binaries: &Path) -> anyhow::Result<Rules> {
     Ok(Rules(rules.unwrap_or(0)))
 }
 
-/// Writes a configuration that the build in `binaries` accepts. Release 0.6.0 lacks two of the plan's values, so it
-/// gets the nearest ones that it has.
+/// Writes a configuration that the build in `binaries` accepts. Release 0.6.0 does not know `by_hand` or a corridor of
+/// `"none"`, so it gets a UTC calendar and a corridor of 100% instead.
 pub(crate) fn write_plan(plan: &LocalPlan, directory: &Path, binaries: &Path) -> anyhow::Result<PathBuf> {
     let path = plan.write(directory)?;
     if of(binaries)? <= Rules(10) {

@@ -49,6 +49,7 @@ pub(super) fn terms(message_number: u64, first: InstrumentId, known: &Instrument
 /// One page of questions, from the id `first` on.
 pub(super) fn questions(message_number: u64, first: InstrumentId, known: &Instruments) -> Questions {
     let entry = |(&instrument, listed): (&InstrumentId, &ListedContract)| {
+        // Contracts listed before rules 11 lack these terms. Zeros describe them correctly: standalone, and paid at once.
         let terms = listed.question.unwrap_or_default();
         let waiting = listed.result.filter(|_| listed.contract.state == ContractState::Ended);
         Question {

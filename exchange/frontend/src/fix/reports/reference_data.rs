@@ -255,7 +255,8 @@ fn terms(
     }
 }
 
-/// Describes a contract's event and start, and its result before the payment.
+/// Appends a contract's prediction-market details to Text (58): its group of outcomes (`event`), its start time, and any
+/// final price that is announced but not yet paid.
 fn write_question(text: &mut Vec<u8>, listed: &ListedContract, decimals: u8) {
     if let Some(question) = listed.question.filter(|question| !question.event.is_empty()) {
         text.extend_from_slice(b"; event ");

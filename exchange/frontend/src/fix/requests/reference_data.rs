@@ -30,7 +30,7 @@ pub(crate) enum DefinitionsRequest {
     Markets(InstrumentId),
     /// Requests the terms of contracts, starting at this one.
     Contracts(InstrumentId),
-    /// The events and announced results of the contracts from this one on.
+    /// A page of prediction-market details, starting at this contract.
     Questions(InstrumentId),
     /// Subscribes to trading phase changes (true) or unsubscribes (false).
     Phases(bool),

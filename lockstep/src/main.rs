@@ -52,6 +52,8 @@ enum Command {
     Statement(lockstep::statement::StatementArgs),
     /// Lists every currency and asset by group of accounts, at a time or over a period, and fails unless each total is zero.
     TrialBalance(lockstep::at::trial_balance::TrialBalanceArgs),
+    /// Writes every change of a balance that counts in a period as CSV, by value date.
+    Journal(lockstep::at::books::JournalArgs),
     /// Benchmarks a cluster, pairing each run with a baseline run on the same machine.
     Bench {
         #[command(subcommand)]
@@ -210,6 +212,7 @@ fn run(command: Command) -> ExitCode {
         Command::Balance(args) => args.run(&mut stdout()),
         Command::ConfirmAccount(args) => args.run(&mut stdout()),
         Command::TrialBalance(args) => args.run(&mut stdout()),
+        Command::Journal(args) => args.run(&mut stdout()),
         Command::Completions { shell } => help::completions(shell, Arguments::command()),
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),

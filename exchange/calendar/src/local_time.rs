@@ -59,6 +59,12 @@ impl Zone {
         self.0.iana_name().unwrap_or("UTC")
     }
 
+    /// The zone's rules, for a caller that must detect skipped and repeated times.
+    #[must_use]
+    pub const fn rules(&self) -> &TimeZone {
+        &self.0
+    }
+
     /// The local date at this instant.
     #[must_use]
     pub fn date(&self, at: Nanos) -> Date {

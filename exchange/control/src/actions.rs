@@ -7,7 +7,7 @@ mod naming;
 mod phrases;
 
 pub use commands::{describe_command, kind_of, kinds};
-pub use contracts::explain_contract_refusal;
+pub use contracts::explain_refusal;
 pub use naming::{misnamed_object, with_names};
 
 use exchange_messages::contracts::Contract;

@@ -16,7 +16,7 @@ use exchange_messages::attachment::KeepPhases;
 use exchange_messages::command::{EndDay, NameSession, SetCustomerTerms, SetMaxOrderAge, SetPhase};
 use exchange_messages::customers::CustomerTerms;
 use exchange_messages::terms::{Phase, SelfTrade};
-use exchange_messages::{InstrumentId, ParticipantId};
+use exchange_messages::{ExchangeRules, InstrumentId, ParticipantId};
 use node::Configuration;
 use std::collections::VecDeque;
 use wire::operators::OperatorAction;
@@ -77,7 +77,17 @@ impl Agenda for ExchangeAgenda {
                 act: OperatorAction::default(),
             })
         });
-        limits.iter().map(OwnCommand::of).chain(entries).chain(customers).skip(log.founded).collect()
+        let zone = Some(self.configuration.venue().zone())
+            .filter(|zone| zone.name() != "UTC" && self.rules.closes_books());
+        let zone = zone.map(|zone| OwnCommand::of(&crate::books::set_zone(&zone, OperatorAction::default())));
+        limits
+            .iter()
+            .map(OwnCommand::of)
+            .chain(entries)
+            .chain(customers)
+            .chain(zone)
+            .skip(log.founded)
+            .collect()
     }
 
     fn barrier(&self) -> Nanos {

@@ -13,6 +13,7 @@
 
 pub mod actions;
 mod agenda;
+pub mod books;
 mod calendar_steps;
 pub mod commands;
 pub mod contracts;

@@ -782,6 +782,18 @@ impl Exchange {
                 let done = self.settle_contracts(&[(body, context.attachments)], context);
                 self.confirm(body, body.act, done.map_err(|refusal| refusal.reason), context);
             }
+            Command::CloseBooks(body) => {
+                let done = self.ledger.books.apply(&Command::CloseBooks(body), context.timestamp);
+                self.confirm(body, body.act, done, context);
+            }
+            Command::ReopenBooks(body) => {
+                let done = self.ledger.books.apply(&Command::ReopenBooks(body), context.timestamp);
+                self.confirm(body, body.act, done, context);
+            }
+            Command::SetBooksZone(body) => {
+                let done = self.ledger.books.apply(&Command::SetBooksZone(body), context.timestamp);
+                self.confirm(body, body.act, done, context);
+            }
             Command::StopResult(body) => {
                 let done = self.stop_result(body, context);
                 self.confirm(body, body.act, done, context);

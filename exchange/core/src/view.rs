@@ -104,6 +104,12 @@ impl Exchange {
         })
     }
 
+    /// The closed period and the time zone of the books.
+    #[must_use]
+    pub fn books(&self) -> exchange_messages::books::Books {
+        self.ledger.books
+    }
+
     /// The bytes of a draft that is complete, and has not been executed.
     #[must_use]
     pub fn draft(&self, id: exchange_messages::drafts::DraftId) -> Option<&[u8]> {

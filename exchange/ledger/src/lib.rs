@@ -16,6 +16,7 @@
 //! | `parties` | what the ledger needs from its caller |
 //! | `requests`, `responses` | atomic, idempotent execution of requests; response events |
 //! | `transfers`, `checks`, `fast_path` | opening accounts, transfers and holds; who may pay and receive |
+//! | `value_dates` | which value dates are accepted, and when their money counts |
 //! | `changes` | state mutations, and the undo log for linked operations |
 //! | `settings` | balance bounds and other settings of an account's owner |
 //! | `links` | transit accounts, and the log positions of other clusters |
@@ -84,6 +85,7 @@ mod shares;
 mod snapshot;
 mod strings;
 mod transfers;
+mod value_dates;
 mod view;
 
 pub use accounts::fast_path::{BalanceId, FastFill, Reservation, small_funds};
@@ -100,6 +102,7 @@ pub use snapshot::Section;
 pub use view::HoldView;
 
 use customers::CustomerSettings;
+use exchange_messages::books::Books;
 use exchange_messages::operators::Balance;
 use exchange_messages::{AccountId, AccountName, ClOrdId, ExchangeRules, ParticipantId};
 use growing_index::GrowingIndex;
@@ -126,6 +129,8 @@ const HOUSE_ACCOUNTS: [&[u8]; 2] = [b"bank", b"fees"];
 pub struct Ledger {
     /// The balances and holdings, on which a matcher reserves and settles.
     pub accounts: Accounts,
+    /// What is closed, and the time zone.
+    pub books: Books,
     rules: Rules,
     customers: CustomerSettings,
     name_prefixes: NamePrefixes,
@@ -150,6 +155,7 @@ impl Ledger {
     pub fn new(limits: &Capacity) -> Self {
         Self {
             accounts: Accounts::new(limits),
+            books: Books::default(),
             rules: Rules(0),
             customers: CustomerSettings::default(),
             name_prefixes: NamePrefixes::new(),
@@ -185,6 +191,7 @@ impl Ledger {
             self.settings = std::mem::take(&mut unused.settings);
         }
         self.customers = std::mem::take(&mut unused.customers);
+        self.books = unused.books;
     }
 
     #[inline]

@@ -12,8 +12,8 @@ use super::responses::{Rejection, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::{Context, Ledger, Parties};
 use exchange_messages::batch::{
-    Action, CompactEvents, Fingerprints, InOrder, LedgerRights, Leg, Legs, MAX_OPERATIONS, Operation,
-    Operations, Partner, RefusalDetail, Reverses,
+    Action, CompactEvents, Fingerprints, InOrder, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner,
+    RefusalDetail, Reverses,
 };
 use exchange_messages::command::{LedgerBatch, TransferLegs};
 use exchange_messages::event::RejectReason;
@@ -341,8 +341,8 @@ impl Ledger {
         if let Some(first) = chain.clone().next().filter(|_| is_stopped) {
             return Err((first.number, RefusalDetail::OverQuota.into()));
         }
-        if let Some(request) = chain.clone().find(|request| self.has_idle_value_date(request)) {
-            return Err((request.number, RejectReason::NotPermitted.into()));
+        for request in chain.clone() {
+            self.check_value_date(&request).map_err(|rejection| (request.number, rejection))?;
         }
         // A stopped or unverified participant may still void holds, complete or repair cross-cluster
         // transfers, and rotate its API keys.
@@ -353,19 +353,6 @@ impl Ledger {
         };
         let Some(request) = chain.clone().find(acts) else { return Ok(()) };
         self.check_participant(request.participant).map_err(|reason| (request.number, reason.into()))
-    }
-
-    /// Whether the request has a value date that would not count, because its sender lacks the right. A coordinator's
-    /// step and a repair of the payment service are exempt: the money has moved elsewhere, and must arrive.
-    #[inline]
-    fn has_idle_value_date(&self, request: &Request<'_>) -> bool {
-        let has = |kind| request.operation.attachments.get(kind).is_some();
-        has(AttachmentKind::ValueDate)
-            && self.rules.rejects_idle_value_dates()
-            && !has(AttachmentKind::Partner)
-            && request.rebook.is_none()
-            && !request.operation.is_of_payments()
-            && !self.settings.has_right(request.participant, LedgerRights::VALUE_DATES)
     }
 
     /// Checks that the request's idempotency key is not among the evicted ones. Once any key has been

@@ -94,7 +94,9 @@ impl From<RefusalDetail> for Rejection {
     #[inline]
     fn from(detail: RefusalDetail) -> Self {
         let reason = match detail {
-            RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted => RejectReason::NotPermitted,
+            RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted | RefusalDetail::BooksClosed => {
+                RejectReason::NotPermitted
+            }
             RefusalDetail::OverQuota => RejectReason::BookFull,
             RefusalDetail::SetByOperator => RejectReason::AccountStatus,
             RefusalDetail::TransitAccount => RejectReason::AccountNotPermitted,
@@ -233,6 +235,7 @@ impl Ledger {
         let back = u16::try_from(context.events.outbound().0 - start.0).expect("a batch has few events");
         let step = Step { back, ..self.step_of(request, response, receiver) };
         let (history, returned) = (self.settings.history, context.attachments.returned());
+        let counts_at = self.counts_at(request).filter(|_| response == Response::Executed);
         self.report_detailed(context, sender.session, body, |attached| {
             attached.set(returned);
             if !operation.attachments.is_empty() {
@@ -245,6 +248,7 @@ impl Ledger {
                     attached.add_bytes(*kind, operation.attachments.get(*kind).unwrap_or_default());
                 }
                 operation.strings().for_each(|string| _ = attached.add_string(string.as_bytes()));
+                counts_at.iter().for_each(|counts_at| attached.add(counts_at));
             }
             if matches!(operation.action, Action::Link(_))
                 || operation.attachments.get(AttachmentKind::Partner).is_some()

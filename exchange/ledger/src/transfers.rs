@@ -312,8 +312,10 @@ impl Ledger {
         };
         let string = self.strings.release((participant, id));
         let is_foreign = self.accounts.terms(debit).is_some_and(|terms| terms.participant != participant);
+        let closed_before = self.closed_before().filter(|_| action == HoldAction::Post);
         let details = |to: &mut AttachmentBuffer| {
             add_label(to, label);
+            closed_before.iter().for_each(|closed_before| to.add(closed_before));
             if is_foreign {
                 to.add(&Custodian { participant });
             }

@@ -24,6 +24,7 @@ pub mod attachment;
 pub mod attributes;
 pub mod auction;
 pub mod batch;
+pub mod books;
 pub mod calendar;
 pub mod command;
 pub mod contracts;

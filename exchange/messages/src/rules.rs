@@ -250,8 +250,6 @@ behaviours! {
     bounds_market_orders_in_contracts since 11;
     /// An operator's change of an account's status or of ledger rights can leave the rest as it is.
     keeps_unnamed_settings since 11;
-    /// A ledger operation is rejected if its value date would not count.
-    rejects_idle_value_dates since 11;
     /// A stop-loss triggers in one event, and its order keeps its id, also in an auction.
     triggers_stop_losses_in_place since 11;
     /// The rejection of a stop says whether the last trade has reached it.
@@ -276,4 +274,9 @@ behaviours! {
     values_contract_orders_by_cost since 11;
     /// Mass quotes and their protection cover contracts.
     quotes_contracts since 11;
+    /// Operators close the books. A value date is rejected if it would not count, and an event says when its dated
+    /// money counts.
+    closes_books since 11;
+    /// Web nodes index postings by their metadata.
+    indexes_metadata since 11;
 }

@@ -73,6 +73,10 @@ short_text!(
     ParticipantName[16]
 );
 short_text!(
+    /// The IANA name of a time zone.
+    ZoneName[40]
+);
+short_text!(
     /// A client's CompID (FIX 49).
     #[derive(Serialize, Deserialize)]
     CompId[32]

@@ -4,7 +4,7 @@
 //! Events do not always repeat them. Only the first leg of a multi-leg transfer carries the value date and
 //! metadata, and the post of a hold carries at most the hold's code and reference.
 
-use exchange_messages::batch::{Label, MovementId, Rebook, Reverses, ValueDate};
+use exchange_messages::batch::{ClosedBefore, CountsAt, Label, MovementId, Rebook, Reverses, ValueDate};
 use exchange_messages::terms::TransferMode;
 use exchange_messages::{AccountId, AttachmentKind, ClOrdId, EventData, ExchangeEvent, ParticipantId};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
@@ -21,6 +21,8 @@ pub struct TransferDetails {
     pub reference: Option<u128>,
     /// The effective time of the transfer in the client's books.
     pub value_date: Option<Nanos>,
+    /// When a transfer with a value date counts, as in [`CountsAt`]. Events before rules version 11 do not say.
+    pub counts_at: Option<Nanos>,
     /// For a reversal, the id of the original transfer.
     pub reverses: Option<ClOrdId>,
     /// The client's metadata: any bytes, and a JSON object if the request came over HTTP.
@@ -37,9 +39,12 @@ pub struct TransferDetails {
 /// The first byte of a saved `TransferDetails` that has a `reference_string`. One that has none starts with
 /// the `Option` tag of `code`, which is 0 or 1, so the two formats can be told apart.
 const WITH_TEXT: u8 = 2;
+/// Precedes `counts_at`, which comes before all other fields.
+const WITH_COUNTS_AT: u8 = 3;
 
 impl Persist for TransferDetails {
     fn save(&self, to: &mut Vec<u8>) {
+        self.counts_at.iter().for_each(|at| (WITH_COUNTS_AT, *at).save(to));
         if let Some(text) = &self.reference_string {
             WITH_TEXT.save(to);
             text.save(to);
@@ -52,6 +57,10 @@ impl Persist for TransferDetails {
 
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (reference_string, code) = match from.take(1)? {
+            [WITH_COUNTS_AT] => {
+                let counts_at = Some(from.read()?);
+                return Ok(Self { counts_at, ..from.read()? });
+            }
             [WITH_TEXT] => (Some(from.read()?), from.read()?),
             has_code => (None, Reader::new(has_code).read::<bool>()?.then(|| from.read()).transpose()?),
         };
@@ -61,6 +70,7 @@ impl Persist for TransferDetails {
             code,
             reference,
             value_date,
+            counts_at: None,
             reverses,
             metadata,
             rebooked_for,
@@ -77,6 +87,7 @@ impl TransferDetails {
             code: Some(code).filter(|code| *code != 0),
             reference: Some(u128::from_be_bytes(reference)).filter(|reference| *reference != 0),
             value_date: attached.value().map(|ValueDate { at }| at),
+            counts_at: attached.value().map(|CountsAt { at }| at),
             reverses: attached.value().map(|Reverses { original }| original),
             metadata: attached.get(AttachmentKind::Metadata).map(|bytes| Bytes(bytes.to_vec())),
             rebooked_for: attached.value().map(|Rebook { participant, .. }| participant),
@@ -133,7 +144,14 @@ impl TransferTracker {
             Ok(EventData::HoldResolved(body)) => {
                 let own = TransferDetails::read(attached, None);
                 match self.holds.remove(&(body.debit, body.hold)) {
-                    Some(hold) => TransferDetails { metadata: own.metadata.or(hold.metadata), ..hold },
+                    Some(hold) => {
+                        let is_closed =
+                            |at: &Nanos| hold.counts_at.or(hold.value_date).is_some_and(|date| date < *at);
+                        let moved = attached.value().map(|ClosedBefore { at }| at).filter(is_closed);
+                        let (metadata, counts_at) =
+                            (own.metadata.or(hold.metadata), moved.or(hold.counts_at));
+                        TransferDetails { metadata, counts_at, ..hold }
+                    }
                     None => own,
                 }
             }

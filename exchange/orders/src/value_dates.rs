@@ -3,8 +3,10 @@
 //! Any sender can attach a value date, and a customer must not be able to rewrite a closed month. A date therefore
 //! counts only if its sender had the right [`LedgerRights::VALUE_DATES`] when the request was executed. Granting or
 //! revoking the right changes no earlier posting, so an answer for a position of the log never changes.
+//!
+//! A date in a closed period counts at the start of the open one, as the engine's event says.
 
-use exchange_messages::batch::{Custodian, LedgerRights, Rebook, ValueDate};
+use exchange_messages::batch::{ClosedBefore, CountsAt, Custodian, LedgerRights, Rebook, ValueDate};
 use exchange_messages::terms::TransferMode;
 use exchange_messages::{AccountId, ClOrdId, EventData, ParticipantId};
 use persist::persist;
@@ -60,13 +62,17 @@ impl ValueDateTracker {
         // A repair between clusters books a lost request again on behalf of its original sender.
         let sender = attached.value().map(|Rebook { participant, .. }| participant).or(sender);
         let is_named = sender.is_some_and(|sender| self.named.contains_key(&sender));
-        let date = attached.value().map(|ValueDate { at }| at).filter(|_| is_named);
+        let date = attached.value().map(|CountsAt { at }| at).or(attached.value().map(|ValueDate { at }| at));
+        let date = date.filter(|_| is_named);
         let custodian = attached.value().map(|Custodian { participant }| participant);
         let (debit, hold) = match data {
             EventData::MoneyTransferred(body) if body.mode == TransferMode::Hold => (body.debit, body.id),
             EventData::MoneySent(body) => (body.debit, body.id),
             EventData::MoneyTransferred(_) => return date,
-            EventData::HoldResolved(body) => return self.holds.remove(&(body.debit, custodian, body.hold)),
+            EventData::HoldResolved(body) => {
+                let ClosedBefore { at } = attached.value().unwrap_or_default();
+                return self.holds.remove(&(body.debit, custodian, body.hold)).map(|date| date.max(at));
+            }
             EventData::LegPosted(body) => {
                 if body.nth == 1 {
                     self.legs = date;

@@ -13,7 +13,7 @@ type Row = (u8, OperatorPermission, bool);
 
 /// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
 #[rustfmt::skip]
-const COMMANDS: [Row; 45] = [
+const COMMANDS: [Row; 48] = [
     // `define`: lists an instrument. One without fees reaches no money.
     (CommandKind::DefineInstrument as u8, Market, true),
     // `halt`, `phase`: changes the trading phase.
@@ -64,6 +64,12 @@ const COMMANDS: [Row; 45] = [
     (CommandKind::VoidHold as u8, Money, false),
     // `ledger-rights`: allows credit, transit accounts, or debits of others' accounts.
     (CommandKind::SetLedgerRights as u8, Money, false),
+    // `books close`: rejects value dates in a past period.
+    (CommandKind::CloseBooks as u8, Money, false),
+    // `books reopen`: lets value dates change a closed period again.
+    (CommandKind::ReopenBooks as u8, Money, false),
+    // `books zone`: sets the time zone in which the books' days begin.
+    (CommandKind::SetBooksZone as u8, Money, false),
     // `fee-tier`: sets a participant's fees.
     (CommandKind::SetFeeTier as u8, Money, false),
     // `POST /customers/limits`: sets the risk limits that customers have by default.

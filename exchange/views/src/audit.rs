@@ -7,7 +7,7 @@
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
-use exchange_control::actions::{describe_command, describe_event, explain_contract_refusal, kind_of};
+use exchange_control::actions::{describe_command, describe_event, explain_refusal, kind_of};
 use exchange_messages::event::{AdministrationRefused, RejectReason};
 use exchange_messages::operators::Echo;
 use exchange_messages::{Command, EventData};
@@ -136,7 +136,7 @@ impl ExchangeState {
 
 fn refusal(refused: &AdministrationRefused, attached: Attachments<'_>) -> String {
     match refused.reason {
-        _ if let Some((_, text)) = explain_contract_refusal(refused, attached) => format!("{REFUSED}{text}"),
+        _ if let Some((_, text)) = explain_refusal(refused, attached) => format!("{REFUSED}{text}"),
         RejectReason::DuplicateClOrdId => format!("{REFUSED}it was done before under this id"),
         reason => format!("{REFUSED}{}", exchange_schema::format_rejection(reason)),
     }

@@ -214,6 +214,8 @@ impl ExchangeState {
         if self.rules.has_journal_of_balances() {
             self.executed.earlier.save(to);
             self.journal.save(to);
+            Bytes(self.books.as_bytes().to_vec()).save(to);
+            self.wallet.metadata.save(to);
             self.ledger.contracts.save_questions(to);
             let draft = |(id, draft): (&DraftId, &Draft)| {
                 (
@@ -386,6 +388,9 @@ impl ExchangeState {
         }
         if !from.is_empty() {
             (self.executed.earlier, self.journal) = from.read()?;
+            let Bytes(books) = from.read()?;
+            self.books = FromBytes::read_from_bytes(&books).map_err(|_| from.malformed())?;
+            self.wallet.metadata = from.read()?;
             self.ledger.contracts.restore_questions(from)?;
             for (Bytes(names), until, Bytes(bytes)) in from.read::<Vec<_>>()? {
                 let (id, by) = DraftId::read_from_prefix(&names).map_err(|_| from.malformed())?;

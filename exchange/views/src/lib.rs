@@ -43,6 +43,7 @@ mod market_buys;
 pub mod markets;
 pub mod order_attributes;
 pub mod order_ids;
+mod period_journal;
 mod period_replay;
 mod rebuild;
 mod reservations;
@@ -55,6 +56,7 @@ pub mod turnover;
 pub mod wallet;
 mod writes;
 
-pub use period_replay::trial_balance_from_events;
+pub use period_journal::JournalLine;
+pub use period_replay::{journal_from_events, trial_balance_from_events};
 pub use state::ExchangeState;
 pub use storage::Storage;

@@ -1,9 +1,10 @@
-//! Makes the trial balance for a period or by value date from all of the loggers' events.
+//! Makes the trial balance and the journal of a period from all of the loggers' events.
 //!
 //! `lockstep trial-balance` has no other source. A web node uses it where its [journal](crate::journal) does not reach.
 
 use crate::journal::transaction_id;
 use crate::ledger::Ledger;
+use crate::period_journal::{JournalLine, PeriodJournal};
 use anyhow::{bail, ensure};
 use exchange_control::period_report::{Entry, PeriodSums, Question, Report, Subject};
 use exchange_messages::strings::AttachedStrings;
@@ -12,6 +13,7 @@ use follower::{EventPosition, FollowError, Follower, Received, View};
 use node::{Clock, Configuration};
 use orders::{Inconsistent, OrderManager, ValueDateTracker};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use wire::{Event, Nanos, Outbound, Seq};
 
 /// How long the loggers may send nothing before the report is given up.
@@ -27,15 +29,7 @@ pub fn trial_balance_from_events(
     question: &Question,
     is_wanted: &dyn Fn() -> bool,
 ) -> anyhow::Result<Report> {
-    let mut replay = Replay::new(configuration, question.clone(), Vec::new());
-    replay.run(configuration, is_wanted)?;
-    if !replay.resets_seen.is_empty() {
-        // An operator has set the log's time back, which moves earlier postings that are already summed.
-        let question = Question { seq: Some(replay.last.event), ..question.clone() };
-        replay = Replay::new(configuration, question, replay.resets_seen);
-        replay.run(configuration, is_wanted)?;
-    }
-    let Replay { ledger, orders, names, sums, last, .. } = replay;
+    let Replay { ledger, orders, names, sums, last, .. } = replay(configuration, question, None, is_wanted)?;
     let subject = Subject {
         cluster: configuration.name.clone(),
         basis: question.basis,
@@ -49,6 +43,39 @@ pub fn trial_balance_from_events(
         |asset| ledger.describe(&orders, asset),
         String::clone,
     ))
+}
+
+/// Lists every change of a balance that counts in a period by value date, in that order. The lines are held in memory.
+///
+/// # Errors
+/// As for [`trial_balance_from_events`].
+pub fn journal_from_events(
+    configuration: &Configuration,
+    period: Range<Nanos>,
+) -> anyhow::Result<impl Iterator<Item = JournalLine> + use<>> {
+    let journal = PeriodJournal::new(period);
+    let Replay { ledger, orders, names, journal, .. } =
+        replay(configuration, &Question::default(), Some(&journal), &|| true)?;
+    let name_of = move |account| names.get(&account).cloned();
+    Ok(journal.expect("it was passed in").into_lines(name_of, ledger, orders))
+}
+
+fn replay(
+    configuration: &Configuration,
+    question: &Question,
+    journal: Option<&PeriodJournal>,
+    is_wanted: &dyn Fn() -> bool,
+) -> anyhow::Result<Replay> {
+    let run = |question, resets| {
+        let mut replay = Replay { journal: journal.cloned(), ..Replay::new(configuration, question, resets) };
+        replay.run(configuration, is_wanted).map(|()| replay)
+    };
+    let first = run(question.clone(), Vec::new())?;
+    if first.resets_seen.is_empty() {
+        return Ok(first);
+    }
+    // An operator has set the log's time back, which moves earlier postings that are already summed.
+    run(Question { seq: Some(first.last.event), ..question.clone() }, first.resets_seen)
 }
 
 /// The last event that was summed.
@@ -66,6 +93,7 @@ struct Replay {
     value_dates: ValueDateTracker,
     names: BTreeMap<AccountId, String>,
     sums: PeriodSums<String>,
+    journal: Option<PeriodJournal>,
     until: Option<Outbound>,
     last: LastEvent,
     /// The events at which the log's time went back, with the new time. Earlier postings count no later than that.
@@ -80,6 +108,7 @@ impl Replay {
             orders: OrderManager::new(&crate::state::limits(configuration).books),
             value_dates: ValueDateTracker::default(),
             names: BTreeMap::new(),
+            journal: None,
             until: question.seq,
             sums: PeriodSums::new(question),
             last: LastEvent::default(),
@@ -125,9 +154,12 @@ impl Replay {
         let LastEvent { event: seq, time, .. } = self.last;
         let booked =
             self.resets.iter().filter(|(reset, _)| seq < *reset).fold(time, |time, (_, new)| time.min(*new));
-        for &(holder, asset, amount) in &self.ledger.entries {
-            let entry = Entry { holder, asset, amount, seq, booked, value_date };
-            self.sums.add(entry, || event.attachments().string_of(transaction_id(event)).to_string());
+        let entry = |&(holder, asset, amount)| Entry { holder, asset, amount, seq, booked, value_date };
+        let entries = self.ledger.entries.iter().map(entry);
+        let id = || event.attachments().string_of(transaction_id(event)).to_string();
+        match &mut self.journal {
+            Some(journal) => journal.add(event, entries),
+            None => entries.for_each(|entry| self.sums.add(entry, id)),
         }
     }
 }
@@ -157,7 +189,8 @@ impl View for Replay {
         self.orders.apply(event).map(drop)
     }
 
+    /// The journal needs an event for each transfer, to tell their ids apart.
     fn reads_compact_events(&self) -> bool {
-        true
+        self.journal.is_none()
     }
 }

@@ -22,6 +22,7 @@ use crate::reservations::Reservations;
 use crate::wallet::{FurtherEntry, Wallet};
 use exchange_config::ExchangeConfiguration as _;
 use exchange_messages::attachment::{Amount, IdempotentCancel};
+use exchange_messages::books::Books;
 use exchange_messages::event::{EventData, Liquidity, OrderStatus, OrderView};
 use exchange_messages::keys::{KeyId, TokenHash};
 use exchange_messages::terms::{EngineLimit, Side, Terms};
@@ -112,6 +113,8 @@ pub struct ExchangeState {
     pub(crate) next_key_encoding: KeyEncoding,
     /// The drafts of operators, so that an approver can see what they would do.
     pub drafts: exchange_messages::drafts::Drafts,
+    /// The closed period and the time zone of the books.
+    pub books: Books,
     /// The open positions in contracts. Like `wallet`, they are maintained only if this node has API keys.
     pub positions: Positions,
     /// The newest instrument with each symbol, which may be a removed contract.
@@ -234,6 +237,7 @@ impl ExchangeState {
             key_encoding: KeyEncoding::Printable,
             next_key_encoding: KeyEncoding::Printable,
             drafts: Default::default(),
+            books: Books::default(),
             positions: Positions::new(),
             symbols: BTreeMap::new(),
         }
@@ -287,6 +291,7 @@ impl ExchangeState {
         // An operator can set the log's time back. Keep the start of the day from ending up in the future.
         self.day_began = self.day_began.min(self.history.time);
         self.executed.handle_time(self.history.time);
+        self.books.handle_time(self.history.time);
         self.ledger.apply(event, &self.orders);
         let mut account_owner = None;
         if !self.traders.is_empty() {
@@ -401,6 +406,8 @@ impl ExchangeState {
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
                 self.orders.raise_executions(body.value);
             }
+            // The engine has accepted the command, so the result needs no check.
+            EventData::Executed(_, command) => _ = self.books.apply(&command, header.timestamp),
             EventData::LogonTokenChanged(..) => self.keyring.apply(event),
             EventData::SessionAssigned(body) | EventData::KeyChanged(body, _) => {
                 self.keyring.apply(event);

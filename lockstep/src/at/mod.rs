@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Seq};
 
 pub mod balance;
+pub mod books;
 pub mod confirmation;
 pub mod contracts;
 pub mod document;
@@ -113,7 +114,7 @@ pub fn draft_at_loggers(config: &Path, id: DraftId) -> anyhow::Result<Vec<AdminC
 }
 
 /// Reconstructs, from a log directory, the state after the last frame with a timestamp at or before `at`.
-fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica<Exchange>> {
+pub(crate) fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica<Exchange>> {
     let mut replica = match restore_snapshot(log, at, limits)? {
         Some(replica) => replica,
         None => fresh::<Exchange>(&limits)?,

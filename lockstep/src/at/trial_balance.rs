@@ -1,11 +1,13 @@
 //! `lockstep trial-balance`: every currency and asset by group of accounts. Balances at a log time come from an
 //! engine's state. A period, value dates and positions need the postings, which come from the loggers' events.
 
+use super::books::{days_at_loggers, parse_when};
 use super::document::moment;
 use super::{Time, state_at_loggers};
 use crate::statement::escape;
 use exchange::Exchange;
 use exchange_config::ExchangeConfiguration as _;
+use exchange_control::books::When;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject, iso};
 use exchange_control::spreadsheet;
 use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
@@ -24,13 +26,13 @@ pub struct TrialBalanceArgs {
     /// A past time with its offset, as in 2026-12-31T23:59:59.999Z. Default: now.
     #[arg(long, value_name = "TIME", group = "end")]
     at: Option<Time>,
-    /// The start of a period: a time with its offset, or a day such as 2026-03-01. Shows opening balances, debits, credits and
+    /// The start of a period: a time with its offset, or a day of the books such as 2026-03-01. Shows opening balances, debits, credits and
     /// closing balances. This reads the whole log, as --before and --seq do.
-    #[arg(long, value_name = "TIME", value_parser = day_or_time)]
-    from: Option<Nanos>,
+    #[arg(long, value_name = "TIME", value_parser = parse_when)]
+    from: Option<When>,
     /// In place of --at: the first time or day that does not count, such as 2026-04-01.
-    #[arg(long, value_name = "TIME", value_parser = day_or_time, group = "end")]
-    before: Option<Nanos>,
+    #[arg(long, value_name = "TIME", value_parser = parse_when, group = "end")]
+    before: Option<When>,
     /// Count each posting at its value date, if its sender had the right to set one.
     #[arg(long, requires = "end")]
     by_value_date: bool,
@@ -52,10 +54,6 @@ pub struct TrialBalanceArgs {
     json: bool,
 }
 
-fn day_or_time(text: &str) -> Result<Nanos, String> {
-    format!("{text}T00:00:00Z").parse().or_else(|_| text.parse()).map(|Time(time)| time)
-}
-
 impl TrialBalanceArgs {
     /// Runs the command.
     ///
@@ -63,12 +61,15 @@ impl TrialBalanceArgs {
     /// No logger responds, the log of that time is missing, or a total is not zero.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let configuration = Configuration::load(&self.config)?;
+        let days = days_at_loggers(&self.config);
+        let [from, before] =
+            [self.from, self.before].map(|when| when.map(|when| days.instant(when)).transpose());
         // `now` is parsed as the maximum time.
-        let before = self.before.or(self.at.map(|at| at.0.saturating_add(Nanos(1))));
+        let before = before?.or(self.at.map(|at| at.0.saturating_add(Nanos(1))));
         let question = Question {
             groups: self.group.clone(),
             basis: if self.by_value_date { Basis::ValueDate } else { Basis::LogTime },
-            from: self.from,
+            from: from?,
             before: before
                 .map(|before| if before == Nanos(u64::MAX) { node::Clock::start().now() } else { before }),
             seq: self.seq.map(Outbound),

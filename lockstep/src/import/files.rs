@@ -1,12 +1,14 @@
 //! Reads the files of an import. The payment service's table reader copes with encodings, separators and the ways in
 //! which spreadsheets write numbers and dates. Everything that one row alone can show is checked here.
 
+use super::rows::{AccountRow, BalanceRow, Extras, TransferRow, join_legs};
 use super::{ImportArgs, note};
 use crate::statement::escape;
 use anyhow::{Context, bail};
 use exchange::limits::MAX_MONEY;
 use exchange_messages::ClOrdId;
 use exchange_messages::batch::{MAX_METADATA_LEN, MAX_REFERENCE_LEN};
+use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use statements::statement::StatementError;
 use statements::statement::table::{Column, Names, Row, Table};
@@ -31,56 +33,18 @@ const METADATA: Names = &["metadata"];
 const ACCOUNT: Names = &["account", "id"];
 const MIN_BALANCE: Names = &["minbalance"];
 const MAX_BALANCE: Names = &["maxbalance"];
+const PARTICIPANT: Names = &["participant"];
+const STATUS: Names = &["status"];
+const HOLD: Names = &["hold"];
+const REVERSES: Names = &["reverses"];
+const BALANCE: Names = &["balance", "closingbalance"];
+
+/// The key of the metadata that keeps a reversal's id. The ledger derives its own from that of the original.
+const IMPORTED_ID: &str = "imported_id";
 
 /// A later value date is more likely a misread year, such as 99 for 1999.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_hours(366 * 24);
 const MAX_LISTED_PROBLEMS: usize = 20;
-
-/// A row of the accounts' file. An account has one for each currency in which it has limits.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct AccountRow {
-    pub(super) line: usize,
-    pub(super) name: String,
-    pub(super) metadata: Metadata,
-    /// Empty if the row sets no limit.
-    pub(super) currency: String,
-    /// The minimum and the maximum balance.
-    pub(super) limits: [Option<i128>; 2],
-}
-
-/// A row of the transfers' file. Millions are held in memory, so they share their names.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct TransferRow {
-    pub(super) line: usize,
-    /// The id, the reference and the metadata as JSON, each on a line of its own.
-    texts: Box<str>,
-    pub(super) value_date: Timestamp,
-    pub(super) from: Rc<str>,
-    pub(super) to: Rc<str>,
-    /// In the currency's smallest unit, of which it has `decimals`.
-    pub(super) amount: i128,
-    pub(super) decimals: u8,
-    pub(super) currency: Rc<str>,
-    pub(super) code: Option<u16>,
-}
-
-impl TransferRow {
-    fn text(&self, nth: usize) -> &str {
-        self.texts.split('\n').nth(nth).expect("there are three, and none has a control character")
-    }
-
-    pub(super) fn id(&self) -> &str {
-        self.text(0)
-    }
-
-    pub(super) fn reference(&self) -> Option<&str> {
-        Some(self.text(1)).filter(|text| !text.is_empty())
-    }
-
-    pub(super) fn metadata(&self) -> Metadata {
-        serde_json::from_str(self.text(2)).expect("it was written from such a map")
-    }
-}
 
 /// The rows that would be rejected. All are counted, so that the user learns how much there is to correct.
 #[derive(Debug, Default)]
@@ -90,7 +54,7 @@ pub(super) struct Problems {
 }
 
 impl Problems {
-    /// `file` is `accounts` or `transfers`.
+    /// `file` is `accounts`, `transfers` or `balances`.
     pub(super) fn add(&mut self, file: &str, line: usize, cause: &str) {
         self.count += 1;
         if self.listed.len() < MAX_LISTED_PROBLEMS {
@@ -109,27 +73,31 @@ impl Problems {
     }
 }
 
-/// The rows of both files.
+/// The rows of all files.
 #[derive(Debug, Default)]
 pub(super) struct Files {
     pub(super) accounts: Vec<AccountRow>,
     /// In the order of their value dates, and for equal dates in that of the file.
     pub(super) transfers: Vec<TransferRow>,
+    pub(super) balances: Vec<BalanceRow>,
 }
 
 impl Files {
     pub(super) fn read(
         args: &ImportArgs,
         currencies: &Currencies,
-        now: Timestamp,
+        (now, zone): (Timestamp, &TimeZone),
         problems: &mut Problems,
     ) -> anyhow::Result<Self> {
-        let (reader, mut files) = (Reader { currencies, now }, Self::default());
+        let (reader, mut files) = (Reader { currencies, now, zone }, Self::default());
         if let Some(path) = &args.accounts {
             files.accounts = with_text(path, args, |text| reader.accounts(text, problems))?;
         }
         if let Some(path) = &args.transfers {
             files.transfers = with_text(path, args, |text| reader.transfers(text, problems))?;
+        }
+        if let Some(path) = &args.balances {
+            files.balances = with_text(path, args, |text| reader.balances(text, problems))?;
         }
         Ok(files)
     }
@@ -137,7 +105,8 @@ impl Files {
     /// Every account that a row names, once.
     pub(super) fn account_names(&self) -> Vec<&str> {
         let mut names: BTreeSet<_> = self.accounts.iter().map(|row| row.name.as_str()).collect();
-        names.extend(self.transfers.iter().flat_map(|row| [&*row.from, &*row.to]));
+        names.extend(self.transfers.iter().flat_map(TransferRow::legs).map(|(name, _)| name));
+        names.extend(self.balances.iter().map(|row| row.name.as_str()));
         names.into_iter().collect()
     }
 }
@@ -156,6 +125,8 @@ fn with_text<T>(
 struct Reader<'a> {
     currencies: &'a Currencies,
     now: Timestamp,
+    /// The time zone of the books.
+    zone: &'a TimeZone,
 }
 
 impl Reader<'_> {
@@ -166,13 +137,18 @@ impl Reader<'_> {
     ) -> Result<Vec<AccountRow>, StatementError> {
         let table = Table::find(text, &[ACCOUNT])
             .ok_or_else(|| StatementError::new("the accounts need a header with the column account"))?;
-        let [name, metadata, currency, lowest, highest] =
-            columns("accounts", &table, [ACCOUNT, METADATA, CURRENCY, MIN_BALANCE, MAX_BALANCE])?;
+        let [name, metadata, currency, lowest, highest, participant, status] = columns(
+            "accounts",
+            &table,
+            [ACCOUNT, METADATA, CURRENCY, MIN_BALANCE, MAX_BALANCE, PARTICIPANT, STATUS],
+        )?;
         read_rows("accounts", &table, text, problems, |row| {
             let mut account = AccountRow {
                 line: row.line,
                 name: name_in(row, name, "account")?,
-                metadata: metadata_in(row, metadata)?,
+                participant: participant_in(row, participant)?,
+                status: word_in(row, status, "status", &STATUSES)?,
+                metadata: metadata_in(row, metadata, None)?,
                 ..AccountRow::default()
             };
             if !row.text(lowest).is_empty() || !row.text(highest).is_empty() {
@@ -180,6 +156,26 @@ impl Reader<'_> {
                 account.limits = [self.money(row, lowest, currency)?, self.money(row, highest, currency)?];
             }
             Ok(account)
+        })
+    }
+
+    fn balances(
+        self,
+        text: &mut Text<'_>,
+        problems: &mut Problems,
+    ) -> Result<Vec<BalanceRow>, StatementError> {
+        let table = Table::find(text, &[ACCOUNT, CURRENCY, BALANCE]).ok_or_else(|| {
+            StatementError::new("the balances need a header with the columns account, currency and balance")
+        })?;
+        let [name, currency, balance] = columns("balances", &table, [ACCOUNT, CURRENCY, BALANCE])?;
+        read_rows("balances", &table, text, problems, |row| {
+            let missing = || row.error("this row has no balance: write 0, or remove the row");
+            Ok(BalanceRow {
+                line: row.line,
+                name: name_in(row, name, "account")?,
+                currency: self.currency(row, currency)?.0.to_owned(),
+                balance: self.money(row, balance, currency)?.ok_or_else(missing)?,
+            })
         })
     }
 
@@ -191,10 +187,10 @@ impl Reader<'_> {
         let table = Table::find(text, &[ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY]).ok_or_else(|| {
             StatementError::new("the transfers need a header with the columns transaction_id, value_date, from_account, to_account, amount and currency")
         })?;
-        let [id, date, from, to, amount, currency, code, reference, metadata] = columns(
+        let [id, date, from, to, amount, currency, code, reference, metadata, hold, reverses] = columns(
             "transfers",
             &table,
-            [ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY, CODE, REFERENCE, METADATA],
+            [ID, VALUE_DATE, FROM, TO, AMOUNT, CURRENCY, CODE, REFERENCE, METADATA, HOLD, REVERSES],
         )?;
         let mut names = BTreeSet::<Rc<str>>::new();
         let mut shared = |name: &str| {
@@ -217,21 +213,40 @@ impl Reader<'_> {
                 None => return Err(row.error("this row has no amount: fill it in, or remove the row")),
             };
             let (currency, decimals) = self.currency(row, currency)?;
-            let (reference, metadata) =
-                (reference_in(row, reference)?, serde_json::json!(metadata_in(row, metadata)?));
+            let optional_name = |column, title| {
+                (!row.text(column).is_empty()).then(|| name_in(row, column, title)).transpose()
+            };
+            let (from, to) = (optional_name(from, "from_account")?, optional_name(to, "to_account")?);
+            let (reverses, is_hold) =
+                (optional_name(reverses, "reverses")?, word_in(row, hold, "hold", &FLAGS)? == Some(true));
+            if from.is_none() && to.is_none() {
+                return Err(row.error(
+                    "this row has no account: fill them in, or remove the row if it is a total or a note",
+                ));
+            }
+            if is_hold && (from.is_none() || to.is_none() || reverses.is_some()) {
+                return Err(row.error("a hold has both accounts in one row, and reverses nothing"));
+            }
+            let metadata =
+                serde_json::json!(metadata_in(row, metadata, reverses.as_ref().map(|_| id.as_str()))?);
+            let id = reverses.as_deref().map_or(id, id_of_reversal);
+            let mut side = |name: Option<String>| shared(name.as_deref().unwrap_or(""));
             Ok(TransferRow {
                 line: row.line,
-                texts: [&*id, &*reference, &*metadata.to_string()].join("\n").into(),
+                texts: [&*id, &*reference_in(row, reference)?, &*metadata.to_string()].join("\n").into(),
                 value_date: self.value_date(row, date)?,
-                from: shared(&name_in(row, from, "from_account")?),
-                to: shared(&name_in(row, to, "to_account")?),
+                from: side(from),
+                to: side(to),
                 amount,
                 decimals,
                 currency: shared(currency),
                 code: code_in(row, code)?,
+                is_hold,
+                extras: reverses.is_some().then(|| Box::new(Extras { legs: Vec::new(), reverses })),
             })
         })?;
-        rows.sort_by_cached_key(|row| row.value_date.as_millisecond());
+        join_legs(&mut rows, problems);
+        rows.sort_unstable_by_key(|row| (row.value_date, row.line));
         Ok(rows)
     }
 
@@ -275,7 +290,7 @@ impl Reader<'_> {
 
     fn value_date(self, row: &Row, column: Option<Column>) -> Result<Timestamp, StatementError> {
         // The API shows milliseconds, so a repeated import could not compare anything finer.
-        let date = Timestamp::from_millisecond(row.time(column)?.as_millisecond()).ok();
+        let date = Timestamp::from_millisecond(row.time(column, self.zone)?.as_millisecond()).ok();
         date.filter(|date| *date >= Timestamp::UNIX_EPOCH && date.duration_since(self.now) <= MAX_AHEAD)
             .ok_or_else(|| {
                 row.error(format!(
@@ -329,7 +344,7 @@ fn read_rows<T>(
     Ok(rows)
 }
 
-/// An id or the name of an account.
+/// Reads a required id or account name from `column`. `title` names the column in errors.
 fn name_in(row: &Row, column: Option<Column>, title: &str) -> Result<String, StatementError> {
     match row.reference(column)? {
         "" => Err(row.error(format!(
@@ -341,6 +356,37 @@ fn name_in(row: &Row, column: Option<Column>, title: &str) -> Result<String, Sta
         name if ClOrdId::key_of(name.as_bytes()).is_ok() => Ok(name.to_owned()),
         name => Err(row.error(format!("{title} {name:?} has more than 128 bytes, or a control character"))),
     }
+}
+
+fn id_of_reversal(original: &str) -> String {
+    ClOrdId::of_reversal(ClOrdId::key_of(original.as_bytes()).expect("`name_in` has checked it")).to_string()
+}
+
+const STATUSES: [(&str, &str); 4] =
+    [("open", "open"), ("receive_only", "receive_only"), ("frozen", "frozen"), ("closed", "closed")];
+const FLAGS: [(&str, bool); 6] =
+    [("true", true), ("false", false), ("yes", true), ("no", false), ("1", true), ("0", false)];
+
+/// The value of one of `words`, or `None` for an empty cell.
+fn word_in<T: Copy>(
+    row: &Row,
+    column: Option<Column>,
+    title: &str,
+    words: &[(&str, T)],
+) -> Result<Option<T>, StatementError> {
+    let text = row.text(column).to_lowercase().replace([' ', '-'], "_");
+    let found = words.iter().find(|(word, _)| *word == text).map(|(_, value)| *value);
+    if found.is_none() && !text.is_empty() {
+        let words: Vec<_> = words.iter().map(|(word, _)| *word).collect();
+        return Err(row.error(format!("{title} {:?} is none of {}", row.text(column), words.join(", "))));
+    }
+    Ok(found)
+}
+
+fn participant_in(row: &Row, column: Option<Column>) -> Result<Option<u32>, StatementError> {
+    let wrong =
+        |_| row.error(format!("the participant {:?} is not a number such as 65537", row.text(column)));
+    Some(row.text(column)).filter(|text| !text.is_empty()).map(|text| text.parse().map_err(wrong)).transpose()
 }
 
 fn code_in(row: &Row, column: Option<Column>) -> Result<Option<u16>, StatementError> {
@@ -369,11 +415,19 @@ fn reference_in(row: &Row, column: Option<Column>) -> Result<String, StatementEr
     })
 }
 
-fn metadata_in(row: &Row, column: Option<Column>) -> Result<Metadata, StatementError> {
-    if row.text(column).is_empty() {
-        return Ok(Metadata::new());
+fn metadata_in(
+    row: &Row,
+    column: Option<Column>,
+    id_of_reversal: Option<&str>,
+) -> Result<Metadata, StatementError> {
+    let mut metadata = if row.text(column).is_empty() {
+        Some(Metadata::new())
+    } else {
+        serde_json::from_str(row.text(column)).ok()
+    };
+    if let Some((metadata, id)) = metadata.as_mut().zip(id_of_reversal) {
+        metadata.entry(IMPORTED_ID.to_owned()).or_insert_with(|| id.to_owned());
     }
-    let metadata = serde_json::from_str(row.text(column)).ok();
     let fits =
         |metadata: &Metadata| serde_json::to_vec(metadata).is_ok_and(|bytes| bytes.len() <= MAX_METADATA_LEN);
     metadata.filter(fits).ok_or_else(|| {
@@ -393,7 +447,9 @@ mod tests {
         let currencies =
             Currencies::from([("USD".to_owned(), 2), ("XMR".to_owned(), 12), ("JPY".to_owned(), 3)]);
         let now = "2027-01-01T00:00:00Z".parse().unwrap();
-        let (reader, mut problems) = (Reader { currencies: &currencies, now }, Problems::default());
+        let zone = TimeZone::UTC;
+        let (reader, mut problems) =
+            (Reader { currencies: &currencies, now, zone: &zone }, Problems::default());
         let rows = Text::open(&mut std::io::Cursor::new(text), spelling)
             .and_then(|mut text| reader.transfers(&mut text, &mut problems));
         let rows = rows.map_err(|error| error.to_string())?;
@@ -438,6 +494,8 @@ mod tests {
             ("t,31.12.99,a,b,USD,1,", "four digits"),
             ("t,,a,b,USD,1,", "not a date"),
             ("Total,,,,,1,", "a total"),
+            ("t,2025-03-01,a,,USD,1,", "no other row has its id"),
+            ("t,2025-03-01,a,,USD,1,\nt,2025-03-01,,b,USD,3,", "add up to 2.00"),
             ("```", "remove a note"),
         ] {
             let error = transfers(

@@ -1,14 +1,14 @@
 //! Decides what an import must send, and predicts which rows the engine would reject. It follows the checks in
 //! docs/internals/ledger.md, sections 1 to 3, and does no I/O.
 
-use super::files::{AccountRow, Currencies, Files, Problems, TransferRow};
-use super::messages::{Check, KnownAccount, KnownTransfer};
-use anyhow::Context;
+use super::accounts::{Account, Accounts};
+use super::files::{Currencies, Files, Problems};
+use super::messages::{Check, KnownTransfer};
+use super::rows::{AccountRow, TransferRow};
 use exchange_messages::customers::owner_in_name;
 use exchange_messages::strings::is_hidden;
 use fix::amount::format;
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
 /// Whether these names can be opened depends on more than an import can find out.
 const RESERVED_PREFIXES: [&str; 3] = ["to-", "payments-", "clearing-"];
@@ -16,56 +16,6 @@ const RESERVED_PREFIXES: [&str; 3] = ["to-", "payments-", "clearing-"];
 /// Whether the character is one of those that Unicode's decomposed form, which some programs save, splits off a letter.
 fn is_combining(character: char) -> bool {
     matches!(character, '\u{300}'..='\u{36f}' | '\u{1160}'..='\u{11ff}' | '\u{3099}'..='\u{309a}')
-}
-
-/// An account's money in one currency, in its smallest unit.
-#[derive(Clone, Copy, Debug, Default)]
-struct Balance {
-    available: i128,
-    withheld: i128,
-    /// The minimum and the maximum.
-    limits: [Option<i128>; 2],
-}
-
-/// An account as it will be when the next row is executed.
-#[derive(Debug)]
-struct Account {
-    /// The status, or `moved`.
-    status: String,
-    has_overdraft: bool,
-    balances: BTreeMap<String, Balance>,
-}
-
-impl Account {
-    fn of(known: &KnownAccount, currencies: &Currencies) -> anyhow::Result<Self> {
-        let units = |currency: &str, amount: &str| {
-            let units = currencies
-                .get(currency)
-                .and_then(|decimals| fix::amount::parse(amount.as_bytes(), *decimals).ok());
-            units.with_context(|| {
-                format!("the web node's amount {amount:?} {currency} cannot be read: repeat the command")
-            })
-        };
-        let mut balances = BTreeMap::<String, Balance>::new();
-        for it in &known.balances {
-            let (available, withheld) =
-                (units(&it.currency, &it.available)?, units(&it.currency, &it.withheld)?);
-            balances.insert(it.currency.clone(), Balance { available, withheld, limits: [None; 2] });
-        }
-        for it in &known.limits {
-            let limit = |amount: &Option<String>| {
-                amount.as_deref().map(|amount| units(&it.currency, amount)).transpose()
-            };
-            balances.entry(it.currency.clone()).or_default().limits =
-                [limit(&it.min_balance)?, limit(&it.max_balance)?];
-        }
-        let status = if known.moved_to.is_some() { "moved".to_owned() } else { known.status.clone() };
-        Ok(Self { status, has_overdraft: known.overdraft, balances })
-    }
-
-    fn balance(&self, currency: &str) -> Balance {
-        self.balances.get(currency).copied().unwrap_or_default()
-    }
 }
 
 /// The new limits of a balance. A limit that the row leaves empty stays as it is.
@@ -79,10 +29,14 @@ pub(super) struct LimitsChange<'a> {
 /// What must be sent, in this order, and the accounts as they will be afterwards.
 #[derive(Debug, Default)]
 pub(super) struct Requests<'a> {
+    /// The accounts of other participants, which an operator opens.
+    pub(super) foreign_opens: Vec<&'a AccountRow>,
     pub(super) opens: Vec<&'a AccountRow>,
     pub(super) limits: Vec<LimitsChange<'a>>,
     pub(super) transfers: Vec<&'a TransferRow>,
-    accounts: BTreeMap<String, Account>,
+    pub(super) statuses: Vec<&'a AccountRow>,
+    pub(super) foreign_statuses: Vec<&'a AccountRow>,
+    pub(super) accounts: Accounts,
 }
 
 /// Collects what the ledger already has of the files.
@@ -94,46 +48,127 @@ pub(super) struct Plan<'a> {
     by_id: Vec<&'a TransferRow>,
     /// The lines of the transfers whose ids the ledger has.
     known_lines: BTreeSet<usize>,
+    /// The transfers in the ledger that a row reverses, and that the files lack.
+    originals: BTreeMap<String, KnownTransfer>,
 }
 
 impl<'a> Plan<'a> {
     pub(super) fn new(files: &'a Files, currencies: &'a Currencies, terms: &'a Check) -> Self {
         let mut by_id: Vec<_> = files.transfers.iter().collect();
         by_id.sort_unstable_by_key(|row| (row.id(), row.line));
-        Self { files, currencies, terms, by_id, known_lines: BTreeSet::new() }
+        Self { files, currencies, terms, by_id, known_lines: BTreeSet::new(), originals: BTreeMap::new() }
+    }
+
+    fn row(&self, id: &str) -> Option<&'a TransferRow> {
+        self.by_id.binary_search_by_key(&id, |row| row.id()).ok().map(|at| self.by_id[at])
+    }
+
+    /// The ids to look up in the ledger.
+    pub(super) fn ids(&self) -> Vec<&'a str> {
+        let rows = self.files.transfers.iter();
+        let earlier = rows.clone().filter_map(TransferRow::reverses).filter(|id| self.row(id).is_none());
+        rows.map(TransferRow::id).chain(earlier).collect()
     }
 
     /// Notes that the ledger has a row's id. That is fine only if an earlier run has sent the same row.
-    pub(super) fn handle_transfer(&mut self, known: &KnownTransfer, problems: &mut Problems) {
-        let found =
-            self.by_id.binary_search_by_key(&&*known.transaction_id, |row| row.id()).map(|at| self.by_id[at]);
-        let Some(row) = found.ok().filter(|row| self.known_lines.insert(row.line)) else { return };
-        let has_same_legs = matches!(&known.legs[..], [debit, credit]
-            if *debit.account == *row.from && *credit.account == *row.to && credit.amount == format(row.amount, row.decimals));
-        let is_same = has_same_legs
-            && known.status == "done"
+    pub(super) fn handle_transfer(&mut self, known: KnownTransfer, problems: &mut Problems) {
+        let Some(row) = self.row(&known.transaction_id) else {
+            return drop(self.originals.insert(known.transaction_id.clone(), known));
+        };
+        // A reversal inherits the code and the reference that its row lacks, and a hold may have ended since.
+        let inherits = row.reverses().is_some();
+        let statuses: &[_] = if row.is_hold { &["held", "posted", "voided", "expired"] } else { &["done"] };
+        let is_same = known_legs(&known) == legs(row, 1)
+            && statuses.contains(&known.status.as_str())
             && known.currency.as_deref() == Some(&*row.currency)
             && known.value_date == Some(row.value_date.as_millisecond())
-            && (known.code, known.reference.as_deref(), &known.metadata)
-                == (row.code, row.reference(), &row.metadata());
-        if !is_same {
+            && (known.code == row.code || inherits && row.code.is_none())
+            && (known.reference.as_deref() == row.reference() || inherits && row.reference().is_none())
+            && known.metadata == row.metadata();
+        if self.known_lines.insert(row.line) && !is_same {
             let user =
                 if known.status == "refused" { "a request that was rejected" } else { "a different request" };
-            problems.add(
-                "transfers",
-                row.line,
-                &format!("the id {:?} was used by {user}: give the row another id", row.id()),
-            );
+            let cause = match row.reverses() {
+                Some(original) => format!("{original:?} was reversed by {user}: remove the row"),
+                None => format!("the id {:?} was used by {user}: give the row another id", row.id()),
+            };
+            problems.add("transfers", row.line, &cause);
         }
+    }
+
+    /// Checks that a reversal mirrors its original, and follows it. The ledger takes the accounts and amounts from there.
+    fn check_reversal(&self, row: &TransferRow) -> Result<(), String> {
+        let Some(id) = row.reverses() else { return Ok(()) };
+        let (mirrors, precedes) = match (self.row(id), self.originals.get(id)) {
+            (Some(original), _) if !original.is_hold => (
+                legs(original, 1) == legs(row, -1) && original.currency == row.currency,
+                (original.value_date, original.line) < (row.value_date, row.line),
+            ),
+            (None, Some(known)) if known.status == "done" => (
+                known_legs(known) == legs(row, -1) && known.currency.as_deref() == Some(&*row.currency),
+                known.value_date.unwrap_or(known.time) <= row.value_date.as_millisecond(),
+            ),
+            _ => {
+                return Err(format!(
+                    "it reverses {id:?}, which is no completed transfer in the files or in the ledger"
+                ));
+            }
+        };
+        if !mirrors {
+            Err(format!(
+                "it does not move back exactly what {id:?} has moved: correct it, or leave reverses empty"
+            ))
+        } else if precedes {
+            Ok(())
+        } else {
+            Err(format!(
+                "it comes before {id:?}, which it reverses: correct the date, or the order of that day's rows"
+            ))
+        }
+    }
+
+    fn transfer(&self, row: &'a TransferRow, requests: &mut Requests<'a>) -> Result<(), String> {
+        if row.value_date.as_millisecond() < self.terms.closed_before {
+            return Err(format!(
+                "the books are closed at {}: choose a later date, or run `lockstep books reopen`",
+                row.value_date
+            ));
+        }
+        self.check_reversal(row)?;
+        requests.accounts.transfer(row)?;
+        requests.transfers.push(row);
+        Ok(())
+    }
+
+    fn set_status(&self, row: &'a AccountRow, requests: &mut Requests<'a>) -> Result<(), String> {
+        let Some((status, account)) = row.status.zip(requests.accounts.by_name.get_mut(&row.name)) else {
+            return Ok(());
+        };
+        match std::mem::replace(&mut account.status, status.to_owned()).as_str() {
+            before if before == status => return Ok(()),
+            "open" => {}
+            before => {
+                return Err(format!(
+                    "{:?} is {before} in the ledger or in an earlier row: make them agree",
+                    row.name
+                ));
+            }
+        }
+        if status == "closed" && !account.is_empty() {
+            return Err(format!("{:?} would still have money or holds, so it cannot be closed", row.name));
+        }
+        match account.other_owner {
+            Some(_) => requests.foreign_statuses.push(row),
+            None if self.terms.may_manage => requests.statuses.push(row),
+            None => return Err("a status needs an API key with the scope manage".to_owned()),
+        }
+        Ok(())
     }
 
     /// Executes the remaining rows on a copy of the accounts that the ledger has `found`.
     pub(super) fn finish(self, found: &Check, problems: &mut Problems) -> anyhow::Result<Requests<'a>> {
-        let (mut requests, taken) =
-            (Requests::default(), found.taken_names.iter().map(String::as_str).collect());
-        for known in &found.accounts {
-            requests.accounts.insert(known.account.clone(), Account::of(known, self.currencies)?);
-        }
+        let mut requests =
+            Requests { accounts: Accounts::of(found, self.currencies)?, ..Requests::default() };
         let mut metadata: BTreeMap<_, _> =
             found.accounts.iter().map(|known| (&known.account, &known.metadata)).collect();
         let mut limited = BTreeSet::new();
@@ -150,35 +185,62 @@ impl<'a> Plan<'a> {
                     row.name, row.currency
                 ))
             } else {
-                self.open(row, &taken, &mut requests).and_then(|()| self.set_limits(row, &mut requests))
+                self.open(row, &mut requests).and_then(|()| self.set_limits(row, &mut requests))
             };
             planned.unwrap_or_else(|cause| problems.add("accounts", row.line, &cause));
         }
         for [other, row] in self.by_id.array_windows().filter(|[other, row]| other.id() == row.id()) {
-            problems.add(
-                "transfers",
-                row.line,
-                &format!("line {} has the id {:?} too: every row needs its own", other.line, row.id()),
-            );
+            let cause = match row.reverses() {
+                Some(original) => {
+                    format!("line {} reverses {original:?} too, which can be done only once", other.line)
+                }
+                None => {
+                    format!("line {} has the id {:?} too: every transfer needs its own", other.line, row.id())
+                }
+            };
+            problems.add("transfers", row.line, &cause);
         }
         for row in self.files.transfers.iter().filter(|row| !self.known_lines.contains(&row.line)) {
-            requests
-                .transfer(row, &taken)
+            self.transfer(row, &mut requests)
                 .unwrap_or_else(|cause| problems.add("transfers", row.line, &cause));
+        }
+        for row in &self.files.accounts {
+            self.set_status(row, &mut requests)
+                .unwrap_or_else(|cause| problems.add("accounts", row.line, &cause));
+        }
+        for row in &self.files.balances {
+            let checked = requests.accounts.check_balance(row, self.currencies[&row.currency]);
+            checked.unwrap_or_else(|cause| problems.add("balances", row.line, &cause));
         }
         Ok(requests)
     }
 
-    fn open(
-        &self,
-        row: &'a AccountRow,
-        taken: &BTreeSet<&str>,
-        requests: &mut Requests<'a>,
-    ) -> Result<(), String> {
-        let name = row.name.as_str();
+    fn open(&self, row: &'a AccountRow, requests: &mut Requests<'a>) -> Result<(), String> {
+        let (name, owner) = (row.name.as_str(), row.participant.unwrap_or(self.terms.participant));
+        let other_owner = Some(owner).filter(|owner| *owner != self.terms.participant);
+        if other_owner.is_some() && !self.terms.is_custodian {
+            return Err(format!(
+                "the accounts of others need a key with the scope withdraw, and `lockstep ledger-rights {} --custody`",
+                self.terms.participant
+            ));
+        }
+        if other_owner.is_some() && !(row.metadata.is_empty() && row.currency.is_empty()) {
+            return Err(
+                "only an account's owner sets its metadata and limits: leave them out here".to_owned()
+            );
+        }
         let why_not = match name {
-            _ if requests.accounts.contains_key(name) => return Ok(()),
-            _ if taken.contains(name) => "belongs to another participant",
+            _ if requests
+                .accounts
+                .by_name
+                .get(name)
+                .is_some_and(|known| known.other_owner == other_owner) =>
+            {
+                return Ok(());
+            }
+            _ if requests.accounts.taken.contains(name) || requests.accounts.by_name.contains_key(name) => {
+                "belongs to another participant"
+            }
             _ if name.contains(is_combining) => {
                 return Err(format!(
                     "{name:?} has an accent apart from its letter, so it differs from the name that people type: save the file in Unicode's form NFC"
@@ -190,14 +252,13 @@ impl<'a> Plan<'a> {
             _ if name.contains(is_hidden) => "has an invisible character",
             "bank" | "fees" => "is the name of a house account",
             _ if RESERVED_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) => "has a reserved prefix",
-            _ if owner_in_name(name).is_some_and(|owner| owner != self.terms.participant.to_string()) => {
+            _ if owner_in_name(name).is_some_and(|named| named != owner.to_string()) => {
                 "has another participant's prefix"
             }
             _ => {
-                let account =
-                    Account { status: "open".to_owned(), has_overdraft: false, balances: BTreeMap::new() };
-                requests.accounts.insert(name.to_owned(), account);
-                requests.opens.push(row);
+                requests.accounts.by_name.insert(name.to_owned(), Account::new(other_owner));
+                if other_owner.is_some() { &mut requests.foreign_opens } else { &mut requests.opens }
+                    .push(row);
                 return Ok(());
             }
         };
@@ -205,7 +266,8 @@ impl<'a> Plan<'a> {
     }
 
     fn set_limits(&self, row: &'a AccountRow, requests: &mut Requests<'a>) -> Result<(), String> {
-        let Some(account) = requests.accounts.get_mut(&row.name).filter(|_| !row.currency.is_empty()) else {
+        let Some(account) = requests.accounts.by_name.get_mut(&row.name).filter(|_| !row.currency.is_empty())
+        else {
             return Ok(());
         };
         let balance = account.balances.entry(row.currency.clone()).or_default();
@@ -232,87 +294,11 @@ impl<'a> Plan<'a> {
     }
 }
 
-impl<'a> Requests<'a> {
-    fn transfer(&mut self, row: &'a TransferRow, taken: &BTreeSet<&str>) -> Result<(), String> {
-        let find = |name: &str, statuses: &[&str]| match self.accounts.get(name) {
-            Some(account) if statuses.contains(&account.status.as_str()) => Ok(account),
-            Some(account) => Err(format!("the account {name:?} is {}", account.status)),
-            None if taken.contains(name) => {
-                Err(format!("the account {name:?} belongs to another participant"))
-            }
-            None => Err(format!(
-                "there is no account {name:?}: correct the name, or add it to the file of accounts"
-            )),
-        };
-        let (payer, payee) = (find(&row.from, &["open"])?, find(&row.to, &["open", "receive_only"])?);
-        if row.from == row.to {
-            return Err("from_account and to_account are the same: remove the row".to_owned());
-        }
-        let (mut debit, mut credit) = (payer.balance(&row.currency), payee.balance(&row.currency));
-        (debit.available, credit.available) = (debit.available - row.amount, credit.available + row.amount);
-        let lowest = debit.limits[0].or((!payer.has_overdraft).then_some(0));
-        let total = credit.available + credit.withheld;
-        let (name, reached, limit) = match (lowest, credit.limits[1]) {
-            (Some(lowest), _) if debit.available < lowest => (&row.from, debit.available, "min_balance"),
-            (_, Some(highest)) if total > highest => (&row.to, total, "max_balance"),
-            _ => {
-                for (name, balance) in [(&row.from, debit), (&row.to, credit)] {
-                    let account = self.accounts.get_mut(&**name).expect("it was found above");
-                    account.balances.insert(row.currency.to_string(), balance);
-                }
-                self.transfers.push(row);
-                return Ok(());
-            }
-        };
-        Err(format!(
-            "on {}, {name:?} would have {} {}, which is beyond its {limit}: change that limit, or the order of that day's rows",
-            row.value_date,
-            format(reached, row.decimals),
-            row.currency
-        ))
-    }
+/// A row's legs in the API's spelling, multiplied by `sign`. Their order does not matter.
+fn legs(row: &TransferRow, sign: i128) -> BTreeSet<(&str, String)> {
+    row.legs().map(|(name, amount)| (name, format(sign * amount, row.decimals))).collect()
+}
 
-    /// Describes each balance that the files' transfers change, and that will not be their sum.
-    pub(super) fn beyond_files(&self, files: &Files) -> Vec<String> {
-        let mut sums = BTreeMap::<_, i128>::new();
-        for row in &files.transfers {
-            for (name, amount) in [(&row.from, -row.amount), (&row.to, row.amount)] {
-                *sums.entry((name, &row.currency, row.decimals)).or_default() += amount;
-            }
-        }
-        let differs = |((name, currency, decimals), sum): ((&Rc<str>, &Rc<str>, u8), i128)| {
-            let balance = self.accounts.get(&**name)?.balance(currency);
-            let [planned, sum] =
-                [balance.available + balance.withheld, sum].map(|units| format(units, decimals));
-            (planned != sum)
-                .then(|| format!("{name:?}, with {planned} {currency} where the files sum to {sum}"))
-        };
-        sums.into_iter().filter_map(differs).collect()
-    }
-
-    pub(super) fn balance_count(&self) -> usize {
-        self.accounts.values().map(|account| account.balances.len()).sum()
-    }
-
-    /// Describes each balance that the ledger has `found` to be other than planned.
-    pub(super) fn differences(&self, found: &Check, currencies: &Currencies) -> anyhow::Result<Vec<String>> {
-        let found: BTreeMap<_, _> = found.accounts.iter().map(|known| (&known.account, known)).collect();
-        let mut differences = Vec::new();
-        for (name, planned) in &self.accounts {
-            let known = found
-                .get(name)
-                .with_context(|| format!("the ledger has no account {name:?}: repeat the command"))?;
-            let actual = Account::of(known, currencies)?;
-            for currency in planned.balances.keys() {
-                let [expected, has] = [planned, &actual]
-                    .map(|account| account.balance(currency))
-                    .map(|it| it.available + it.withheld);
-                if has != expected {
-                    let [has, expected] = [has, expected].map(|units| format(units, currencies[currency]));
-                    differences.push(format!("{name:?}, with {has} {currency} in place of {expected}"));
-                }
-            }
-        }
-        Ok(differences)
-    }
+fn known_legs(known: &KnownTransfer) -> BTreeSet<(&str, String)> {
+    known.legs.iter().map(|leg| (leg.account.as_str(), leg.amount.clone())).collect()
 }

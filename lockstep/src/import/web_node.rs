@@ -20,12 +20,12 @@ const MAX_CHECK_LEN: usize = 16_000;
 const MAX_BULK_LEN: usize = 1_000_000;
 /// How long the import may make no progress before it gives up.
 const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Nanos = Nanos(2 * Nanos::SECOND.0);
 const RATE_ADVICE: &str = "an operator can raise web.max_key_rate, and web.max_customer_rate if it is set";
 
 /// Whether a request with this answer may succeed if it is sent again.
-fn is_temporary(status: u16, problem: &Problem) -> bool {
+pub(super) fn is_temporary(status: u16, problem: &Problem) -> bool {
     matches!(status, 429 | 502..=504) || problem.code == "requestInProgress"
 }
 
@@ -35,8 +35,13 @@ fn next_batch<T>(
     most: usize,
     mut room: usize,
     len: impl Fn(&T) -> usize,
+    begins_batch: impl Fn(&T) -> bool,
 ) -> Vec<T> {
-    let mut fits = |item: &T| room.checked_sub(len(item) + 1).inspect(|left| room = *left).is_some();
+    let mut is_first = true;
+    let mut fits = |item: &T| {
+        (std::mem::take(&mut is_first) || !begins_batch(item))
+            && room.checked_sub(len(item) + 1).inspect(|left| room = *left).is_some()
+    };
     std::iter::from_fn(|| items.next_if(&mut fits)).take(most).collect()
 }
 
@@ -98,6 +103,7 @@ impl WebNode {
         self.look_up("accounts", names, |found| {
             all.accounts.extend(found.accounts);
             all.taken_names.extend(found.taken_names);
+            all.owners.extend(found.owners);
         })?;
         Ok(all)
     }
@@ -106,7 +112,7 @@ impl WebNode {
         let (mut quoted, mut done) = (keys.iter().map(|key| json!(key).to_string()).peekable(), 0);
         self.advanced_at = self.clock.now();
         while done < keys.len() {
-            let batch = next_batch(&mut quoted, MAX_ITEMS, MAX_CHECK_LEN, String::len);
+            let batch = next_batch(&mut quoted, MAX_ITEMS, MAX_CHECK_LEN, String::len, |_| false);
             visit(self.post(CHECK_PATH, &format!("{{\"{field}\":[{}]}}", batch.join(",")))?);
             done += batch.len();
             self.advance(&format!("looked up {done} of {} {field}", keys.len()));
@@ -140,7 +146,9 @@ impl WebNode {
             )
         };
         while done < count {
-            let mut batch = next_batch(&mut items, most, MAX_BULK_LEN, |(_, item)| item.len());
+            // The web node builds a reversal from its original, which must therefore be in an earlier batch.
+            let is_reversal = |(_, item): &(usize, String)| item.starts_with("{\"reverse\"");
+            let mut batch = next_batch(&mut items, most, MAX_BULK_LEN, |(_, item)| item.len(), is_reversal);
             while !batch.is_empty() {
                 let accepted = self
                     .send_batch(&batch)

@@ -8,13 +8,15 @@ mod postings;
 
 pub use output::escape;
 
-use crate::at::{Time, restore_snapshot};
+use crate::at::books::{Days, parse_when};
+use crate::at::{restore_snapshot, state_in_log};
 use anyhow::{Context, ensure};
 use app::Replica;
 use cluster_console::replay::{Span, execute, fresh};
 use exchange::limits::MAX_CURRENCIES;
 use exchange::{Exchange, Limits};
 use exchange_config::ExchangeConfiguration as _;
+use exchange_control::books::{When, zone_of};
 use exchange_messages::{AccountId, AccountName, CurrencyId};
 use exchange_state::limits_of;
 use node::Configuration;
@@ -37,12 +39,13 @@ pub struct StatementArgs {
     /// The directory of a log, such as data/logger-1/log. It is only read.
     #[arg(value_name = "DIR")]
     log: PathBuf,
-    /// The start time with its offset, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
-    #[arg(long, value_name = "TIME")]
-    from: Option<Time>,
-    /// The first time that is left out, and thus the next period's `--from`. By default the statement goes to the end of the log.
-    #[arg(long, value_name = "TIME")]
-    before: Option<Time>,
+    /// The start: a day of the books, or a time with its offset such as 2026-12-19T14:30:00Z; by default the beginning of
+    /// the log.
+    #[arg(long, value_name = "TIME", value_parser = parse_when)]
+    from: Option<When>,
+    /// The first day or time that is left out, and thus the next period's `--from`. By default the statement goes to the end of the log.
+    #[arg(long, value_name = "TIME", value_parser = parse_when)]
+    before: Option<When>,
     /// Start from the newest snapshot before the start time. This is faster, but does not verify earlier
     /// history.
     #[arg(long, requires = "from")]
@@ -80,8 +83,10 @@ impl StatementArgs {
             Some(config) => limits_of(&Configuration::load(config)?),
             None => Limits::default(),
         };
-        let from = self.from.map_or(Nanos(0), |time| time.0);
-        let before = self.before.map_or(Nanos(u64::MAX), |time| time.0);
+        let days =
+            Days::new(|| Ok(zone_of(state_in_log(&self.log, Nanos(u64::MAX), limits)?.machine().books())?));
+        let from = self.from.map_or(Ok(Nanos(0)), |when| days.instant(when))?;
+        let before = self.before.map_or(Ok(Nanos(u64::MAX)), |when| days.instant(when))?;
         ensure!(from < before, "--from must be earlier than --before");
         let to = if before == Nanos(u64::MAX) { before } else { Nanos(before.0 - 1) };
         let snapshot = if self.from_snapshot { restore_snapshot(&self.log, from, limits)? } else { None };

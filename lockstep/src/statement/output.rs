@@ -6,6 +6,7 @@ use super::postings::Posting;
 use crate::at::document::{decimal, moment};
 use app::Replica;
 use exchange::{Cash, Exchange};
+use exchange_messages::batch::CountsAt;
 use exchange_messages::strings::is_hidden;
 use serde_json::{Value, json};
 use std::io::{self, Write};
@@ -170,11 +171,13 @@ fn details(Posting { details, transaction_id, .. }: &Posting) -> impl Iterator<I
     let metadata = |bytes: &[u8]| {
         serde_json::from_slice(bytes).map_or_else(|_| String::from_utf8_lossy(bytes).into(), Value::Object)
     };
+    let moved = details.counts_at.filter(|at| details.value_date != Some(*at) && *at != CountsAt::LOG_TIME);
     [
         ("movement_id", details.movement_id.and(transaction_id.as_deref()).map(Value::from)),
         ("code", details.code.map(Value::from)),
         ("reference", details.reference_text().map(Value::from)),
         ("value_date", details.value_date.map(|at| moment(at).into())),
+        ("counts_at", moved.map(|at| moment(at).into())),
         ("reverses", details.reverses.map(|id| id.to_string().into())),
         ("rebooked_for", details.rebooked_for.map(|participant| participant.0.into())),
         ("metadata", details.metadata.as_ref().map(|bytes| metadata(&bytes.0))),

@@ -7,7 +7,7 @@ use crate::long_ids::Strings;
 use crate::parts::File;
 use crate::record_builder::{RecordBuilder, some};
 use crate::records::{
-    Balance, HouseAccount, HouseBalance, Listing, OpenOrder, Position, Queue, StatePosition,
+    Balance, HouseAccount, HouseBalance, Listing, NamedAccount, OpenOrder, Position, Queue, StatePosition,
 };
 use crate::table::TableData;
 use exchange::{Exchange, Replica};
@@ -82,6 +82,7 @@ pub fn files(
     }
     let (books, range) = (books(exchange, time, log), EventRange { cluster, from: Outbound(1), upto });
     let tables = [
+        ("accounts", accounts(exchange)),
         ("balances", balances),
         ("house_balances", house_balances(exchange, time, log)),
         ("positions", positions),
@@ -98,6 +99,14 @@ pub fn files(
 fn strings(exchange: &Exchange) -> Strings {
     let with_key = |string: &str| Some((ClOrdId::key_of(string.as_bytes()).ok()?, Bytes(string.into())));
     exchange.long_ids().filter_map(with_key).collect()
+}
+
+fn accounts(exchange: &Exchange) -> TableData {
+    let mut table = TableData::of::<NamedAccount>().with_strings(strings(exchange));
+    for (account, account_name, participant) in exchange.opened_accounts() {
+        table.push(&NamedAccount { account, account_name, participant });
+    }
+    table
 }
 
 fn house_balances(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {

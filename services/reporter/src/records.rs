@@ -5,6 +5,7 @@ use crate::cells::{Amount, Metadata};
 use crate::contracts::{ContractChange, Settlement, TradePayments};
 use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
 use exchange_messages::attributes::ValueType;
+use exchange_messages::batch::CountsAt;
 use exchange_messages::event::{CancelReason, Liquidity, RejectReason};
 use exchange_messages::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
 use exchange_messages::{
@@ -301,6 +302,16 @@ rows! {
         account_name: Option<AccountName>,
     }
 
+    /// A row of `accounts`: an account that a client has opened. `balances` lacks those without money.
+    NamedAccount {
+        /// The account.
+        account: AccountId,
+        /// Its name.
+        account_name: AccountName,
+        /// Its participant.
+        participant: ParticipantId,
+    }
+
     /// A row of `house_balances`: a house account at the end of a day. With `balances`, each currency sums to zero.
     HouseBalance {
         /// The end of the day.
@@ -423,6 +434,7 @@ impl Row for Transfer {
         <Option<ParticipantId>>::schema("rebooked_for", to);
         <Option<ClOrdId>>::schema("movement_id", to);
         Settlement::schema(name, to);
+        <Option<Nanos>>::schema("counts_at", to);
     }
 
     fn append_to_columns(&self, to: &mut IterMut<'_, Column>) {
@@ -437,6 +449,11 @@ impl Row for Transfer {
         details.rebooked_for.append_to_columns(to);
         details.movement_id.append_to_columns(to);
         self.settlement.as_deref().unwrap_or(&Settlement::NONE).append_to_columns(to);
+        let counts_at = match (details.value_date, details.counts_at) {
+            (None, _) | (_, Some(CountsAt::LOG_TIME)) => Some(self.movement.time),
+            (Some(_), counts_at) => counts_at,
+        };
+        counts_at.append_to_columns(to);
     }
 }
 

@@ -154,6 +154,9 @@ pub fn describe_command(
         Command::VoidHold(body) => {
             format!("void the hold {} on {}", say.string(body.hold), say.named(body.account))
         }
+        Command::CloseBooks(body) => format!("close the books before {}", Utc(body.before)),
+        Command::ReopenBooks(body) => format!("reopen the books from {}", Utc(body.from)),
+        Command::SetBooksZone(body) => format!("set the time zone of the books to {}", body.zone),
         Command::ResetTime(_) => "take the log's time back to the present".to_owned(),
         Command::AuditNote(note) => describe_note(note),
         Command::Tick(_) if say.attached.value::<wire::operators::OpenCluster>().is_some() => {

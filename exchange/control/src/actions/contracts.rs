@@ -131,10 +131,10 @@ impl Phrases<'_> {
     }
 }
 
-/// The field at fault and the explanation, if the reason of a rejection has a narrower meaning for contracts. `attached`
-/// are the rejection's attachments.
+/// The field at fault and the explanation, if the reason of a rejection has a narrower meaning for contracts or the
+/// books. `attached` are the rejection's attachments.
 #[must_use]
-pub fn explain_contract_refusal(
+pub fn explain_refusal(
     refused: &AdministrationRefused,
     attached: Attachments<'_>,
 ) -> Option<(&'static str, String)> {
@@ -176,6 +176,11 @@ pub fn explain_contract_refusal(
         (SettleContract, R::DuplicateClOrdId) => {
             ("symbol", "the list names this contract or its event twice")
         }
+        (CommandKind::CloseBooks, R::OutOfRange) => ("before", "only the past can be closed"),
+        (CommandKind::CloseBooks, R::TooLate) => {
+            ("before", "the books are closed beyond this time already: reopen them to go back")
+        }
+        (CommandKind::ReopenBooks, R::TooLate) => ("start", "the books are open at this time already"),
         (StopResult | Clarify, R::TooLate) => ("symbol", "the payments have begun"),
         (EndContract | SettleContract | StopResult | Clarify, R::UnknownInstrument) => {
             ("symbol", "the contract was settled on an earlier day, or lost with a history that was given up")

@@ -186,6 +186,7 @@ impl Exchange {
     /// times that were reported to their owners.
     pub(crate) fn reset_time(&mut self, now: wire::Nanos) {
         self.day_began = self.day_began.min(now);
+        self.ledger.books.handle_time(now);
         self.sessions.reset_time(now);
         self.disconnects.reset_time(now);
         self.reset_call_times(now);

@@ -32,6 +32,7 @@ impl Exchange {
             to,
             self.general_halt.instruments.iter().map(|&instrument| HaltedRecord { instrument }),
         )?;
+        to.write_all(self.ledger.books.as_bytes())?;
         let questions = &self.questions;
         let record = |(&instrument, &terms)| QuestionRecord {
             instrument,
@@ -96,6 +97,7 @@ impl Exchange {
             self.instruments.get(instrument).filter(|found| found.market.phase == Phase::Halted)?;
             self.general_halt.instruments.insert(instrument).then_some(())
         })?;
+        self.ledger.books = read_record(from, "books")?;
         self.read_questions(from)
     }
 }

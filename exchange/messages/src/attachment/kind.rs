@@ -251,6 +251,10 @@ pub enum AttachmentKind {
     DraftPart = 0xE3,
     /// [`RefusedSymbol`](crate::drafts::RefusedSymbol).
     RefusedSymbol = 0xE4,
+    /// [`CountsAt`](crate::batch::CountsAt).
+    CountsAt = 0xE5,
+    /// [`ClosedBefore`](crate::batch::ClosedBefore).
+    ClosedBefore = 0xE6,
 }
 
 impl From<AttachmentKind> for u8 {

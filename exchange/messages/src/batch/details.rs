@@ -75,6 +75,20 @@ layouts! {
         at: Nanos,
     }
 
+    /// When the money of an operation with a [`ValueDate`] counts in the books. It is attached to the operation's first
+    /// event. Since rules version 11.
+    CountsAt {
+        /// The value date; the start of the open period if that is later; or [`CountsAt::LOG_TIME`].
+        at: Nanos,
+    }
+
+    /// Attached to the post of a hold while the [books](crate::books) have a closed period. If the hold's value date
+    /// lies in that period, the post counts at its end.
+    ClosedBefore {
+        /// The start of the open period.
+        at: Nanos,
+    }
+
     /// Marks a transfer as the reversal of an earlier one by the same participant. The reversal's id comes
     /// from [`ClOrdId::of_reversal`]. Echoed in its events.
     Reverses {
@@ -163,7 +177,17 @@ macro_rules! attached {
         })*
     };
 }
-attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents InOrder);
+attached!(HistoryId Partner Rebook ValueDate CountsAt ClosedBefore Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents InOrder);
+
+impl ValueDate {
+    /// 2100-01-01, the first date that is rejected as a mistake. The limit is fixed, so that a retry gets the same answer.
+    pub const LIMIT: Nanos = Nanos(4_102_444_800 * Nanos::SECOND.0);
+}
+
+impl CountsAt {
+    /// The value date does not count, because its sender lacks the right.
+    pub const LOG_TIME: Nanos = Nanos(u64::MAX);
+}
 
 impl InOrder {
     /// Whether the operation at 0-based index `place` must be rejected if its predecessor got a retryable
@@ -280,6 +304,10 @@ pub enum RefusalDetail {
     /// Either the participant that owns the API key exceeded its quota, or the operation is [`InOrder`] and
     /// its predecessor got a retryable rejection. Sent with `BookFull`. A retry may succeed.
     OverQuota = 10,
+    /// The value date lies in a closed period. Sent with `NotPermitted`. The id stays unused.
+    BooksClosed = 11,
+    /// The value date is in the year 2100 or later. Sent with `OutOfRange`. The id stays unused.
+    DateTooLate = 12,
 }
 
 impl TransferRejected {

@@ -13,7 +13,7 @@ use crate::terms::{
 };
 use crate::{
     AccountId, AccountName, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId,
-    ParticipantName, Price, Qty, Symbol, TradeId,
+    ParticipantName, Price, Qty, Symbol, TradeId, ZoneName,
 };
 use wire::command::{
     AuditNote, EpochOpen, EpochStart, GatewayOpen, GatewayPresence, Propose, Quarantine, ResetTime,
@@ -833,6 +833,27 @@ bodies! {
     0x6F Clarify since 11 {
         /// The contract.
         instrument: InstrumentId,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Closes the [books](crate::books) up to a past instant.
+    0x69 CloseBooks since 11 {
+        /// The first instant that stays open.
+        before: Nanos,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Opens a closed period of the [books](crate::books) again, with all that follow it.
+    0x6A ReopenBooks since 11 {
+        /// The first instant that is open afterwards.
+        from: Nanos,
+        /// The operator who issued the command, and the reason they gave.
+        act: OperatorAction,
+    }
+    /// Sets the time zone of the [books](crate::books). The engine only stores it, and no instant changes.
+    0x6B SetBooksZone since 11 {
+        /// The zone.
+        zone: ZoneName,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }

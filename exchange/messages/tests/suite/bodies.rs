@@ -122,6 +122,8 @@ fn command_layout(kind: CommandKind) -> (usize, Vec<Choice>) {
         K::AddToDraft => (85, vec![]),
         K::ExecuteDraft => (82, vec![]),
         K::StopResult | K::Clarify => (52, vec![]),
+        K::CloseBooks | K::ReopenBooks => (56, vec![]),
+        K::SetBooksZone => (88, vec![]),
         K::AuditNote => (89, vec![(0, &[1, 2, 3, 4, 5, 6, 7, 8])]),
     }
 }
@@ -220,7 +222,7 @@ fn rewrite_command(command: Command<'_>) -> Vec<u8> {
         LedgerBatch MassQuote RecallIds NextSlice ResetTime SetReference SetLedgerRights CreateKey RevokeKey TrustSession
         CreateCustomer OpenAccountFor SetSession SetMarket SetFeeTier Propose WithdrawProposal SetCustomerTerms
         SetCustomerLimits VoidHold SetMaxOrderAge ListContract EndContract SettleContract AuditNote
-        AddToDraft ExecuteDraft StopResult Clarify
+        AddToDraft ExecuteDraft StopResult Clarify CloseBooks ReopenBooks SetBooksZone
     );
     to[..length].to_vec()
 }

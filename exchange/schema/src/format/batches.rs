@@ -3,9 +3,9 @@
 use super::tables::{account_status, hold_action, transfer_mode};
 use super::{FormatWith, Utc};
 use exchange_messages::batch::{
-    Action, Custodian, ForwardStep, HistoryId, InOrder, Label, LedgerRights, LinkState, MovementId,
-    NO_HIGHEST, NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner, Rebook, RecalledId,
-    RefusalDetail, Reverses, Step, ValueDate,
+    Action, ClosedBefore, CountsAt, Custodian, ForwardStep, HistoryId, InOrder, Label, LedgerRights,
+    LinkState, MovementId, NO_HIGHEST, NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner,
+    Rebook, RecalledId, RefusalDetail, Reverses, Step, ValueDate,
 };
 use exchange_messages::extension::LedgerIdCheck;
 use exchange_messages::terms::AmountRule;
@@ -77,6 +77,14 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
 fn details(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(ValueDate { at }) = attached.value() {
         write!(f, "; value date {}", Utc(at))?;
+    }
+    match attached.value() {
+        Some(CountsAt { at: CountsAt::LOG_TIME }) => f.write_str("; counts at its log time")?,
+        Some(CountsAt { at }) => write!(f, "; counts at {}", Utc(at))?,
+        None => {}
+    }
+    if let Some(ClosedBefore { at }) = attached.value() {
+        write!(f, "; counts no earlier than {}", Utc(at))?;
     }
     if let Some(Reverses { original }) = attached.value() {
         write!(f, "; reverses {original:?}")?;
@@ -232,6 +240,8 @@ pub(super) const fn refusal_detail(detail: RefusalDetail) -> &'static str {
         RefusalDetail::TransitAccount => "only its owner pays into a transit account",
         RefusalDetail::ReservedName => "the name is reserved for a transit account",
         RefusalDetail::LinkChanged => "the link to the other cluster has changed",
+        RefusalDetail::BooksClosed => "the value date lies in a closed period",
+        RefusalDetail::DateTooLate => "the value date is in 2100 or later",
         _ => "for a reason of a later release",
     }
 }

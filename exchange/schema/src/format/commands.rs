@@ -379,6 +379,15 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         Command::ListContract(body) => super::contracts::list(f, body),
         Command::EndContract(body) => super::contracts::end(f, body),
         Command::SettleContract(body) => super::contracts::settle(f, body),
+        Command::CloseBooks(body) => {
+            write!(f, "close books before {}{}", super::Utc(body.before), shared::operator(body.act))
+        }
+        Command::ReopenBooks(body) => {
+            write!(f, "reopen books from {}{}", super::Utc(body.from), shared::operator(body.act))
+        }
+        Command::SetBooksZone(body) => {
+            write!(f, "set zone of books: {}{}", body.zone, shared::operator(body.act))
+        }
         Command::StopResult(body) => {
             write!(f, "stop result: instrument {}{}", { body.instrument }, shared::operator(body.act))
         }

@@ -4,6 +4,7 @@
 //! balance is inline, since most accounts have just one. Rarer data lives in side maps.
 
 use super::Posting;
+use super::metadata::{self, MetadataEntry};
 use super::scan::{Change, Changes};
 use exchange_messages::batch::{Action, NO_HIGHEST, NO_LOWEST, SetBounds};
 use exchange_messages::event::{AccountMoved, AccountOpened, AccountStatusChanged};
@@ -11,7 +12,7 @@ use exchange_messages::terms::{AccountStatus, Overdraft};
 use exchange_messages::{AccountId, AccountName, AttachmentKind, CurrencyId, Money, ParticipantId};
 use hashbrown::HashTable;
 use persist::{Malformed, Persist, Reader};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
 use wire::Attachments;
@@ -106,6 +107,8 @@ pub struct Accounts {
     /// The minimum and maximum allowed balance, for each balance on which the owner has set a limit.
     bounds: BTreeMap<(AccountId, CurrencyId), (Money, Money)>,
     metadata: BTreeMap<AccountId, Vec<u8>>,
+    /// The accounts by their owner and the hash of each entry of their metadata.
+    by_metadata: BTreeSet<(ParticipantId, u64, AccountId)>,
     pub(super) changes: Arc<Changes>,
 }
 
@@ -180,7 +183,10 @@ impl Accounts {
         for balance in balances.chain(self.other_currencies.values_mut()) {
             balance.credits = from.read()?;
         }
-        (self.bounds, self.metadata) = from.read()?;
+        self.bounds = from.read()?;
+        for (account, metadata) in from.read::<BTreeMap<AccountId, Vec<u8>>>()? {
+            self.set_metadata(account, Some(metadata));
+        }
         Ok(())
     }
 
@@ -239,10 +245,34 @@ impl Accounts {
     /// Replaces an account's metadata with the metadata that an event carries, or removes it if the event has
     /// none.
     pub(super) fn describe(&mut self, account: AccountId, attachments: Attachments<'_>) {
-        match attachments.get(AttachmentKind::Metadata) {
-            Some(metadata) => self.metadata.insert(account, metadata.to_vec()),
-            None => self.metadata.remove(&account),
-        };
+        self.set_metadata(account, attachments.get(AttachmentKind::Metadata).map(<[u8]>::to_vec));
+    }
+
+    fn set_metadata(&mut self, account: AccountId, new: Option<Vec<u8>>) {
+        let Some(owner) = self.owner_of(account) else { return };
+        if let Some(old) = self.metadata.remove(&account) {
+            metadata::hashes(&old)
+                .for_each(|hash| _ = self.by_metadata.remove(&(owner, hash as u64, account)));
+        }
+        if let Some(new) = new {
+            self.by_metadata.extend(metadata::hashes(&new).map(|hash| (owner, hash as u64, account)));
+            self.metadata.insert(account, new);
+        }
+    }
+
+    /// An owner's accounts below the number `before` whose metadata has an entry, the newest first. Each comes with its
+    /// number, as a cursor.
+    pub fn with_metadata(
+        &self,
+        owner: ParticipantId,
+        entry: &MetadataEntry,
+        before: u64,
+    ) -> impl Iterator<Item = (u64, AccountId)> {
+        let (hash, before) = (entry.hash() as u64, AccountId(u32::try_from(before).unwrap_or(u32::MAX)));
+        let candidates = self.by_metadata.range((owner, hash, AccountId(0))..(owner, hash, before)).rev();
+        candidates
+            .map(|&(.., account)| (account.0.into(), account))
+            .filter(|(_, account)| self.metadata(*account).is_some_and(|metadata| entry.is_in(metadata)))
     }
 
     /// An account's metadata as JSON, if it has any.

@@ -16,7 +16,7 @@ use exchange_messages::event::{
 };
 use exchange_messages::strings::AttachedStrings;
 use exchange_messages::terms::{HoldAction, Transfer, TransferMode};
-use exchange_messages::{AccountId, ClOrdId, CurrencyId, Money, ParticipantId};
+use exchange_messages::{AccountId, ClOrdId, CurrencyId, ExchangeRules, Money, ParticipantId};
 use persist::Bytes;
 use wire::Attachments;
 use wire::event::{Event, EventHeader};
@@ -139,6 +139,9 @@ impl<'a> Booking<'a> {
             EventData::HoldResolved(body) => self.hold_resolved(body),
             EventData::LegPosted(body) => self.leg_posted(body),
             EventData::TransferRejected(body) => self.transfer_rejected(body),
+            EventData::RulesActivated(body) if { body.rules }.indexes_metadata() => {
+                self.wallet.metadata.begin(self.blank.event);
+            }
             _ => {}
         }
         None
@@ -150,6 +153,7 @@ impl<'a> Booking<'a> {
         let requester = requester.unwrap_or_default();
         let details = details::store(self.history, self.attachments);
         self.wallet.last_request.details = details;
+        self.wallet.metadata.handle_request(self.attachments);
         Posting { requester, details, ..self.blank }
     }
 
@@ -162,6 +166,7 @@ impl<'a> Booking<'a> {
         let (previous, nth) = self.wallet.accounts.post(&posting, number);
         let posting = Posting { previous, nth, ..posting };
         self.wallet.append(self.history, owner, number, posting);
+        self.wallet.index_metadata(owner, number, &posting);
         if let Some(date) = self.wallet.value_date {
             self.wallet.value_dates.add(self.history, number, &posting, date);
         }
@@ -265,6 +270,9 @@ impl<'a> Booking<'a> {
             withheld: body.debit_withheld,
             ..self.begin(self.custodian().or_else(|| self.owner_of(debit)))
         };
+        if is_hold {
+            self.wallet.metadata.handle_hold(&posting);
+        }
         let place = self.push_debit(posting);
         self.remember(place, IdKind::Request, body.id);
         self.mark_reversed(posting.requester);
@@ -289,6 +297,7 @@ impl<'a> Booking<'a> {
             withheld: body.debit_withheld,
             ..self.begin(self.owner_of(body.debit))
         };
+        self.wallet.metadata.handle_hold(&posting);
         let place = self.push_to_owner(posting);
         self.remember(place, IdKind::Request, body.id);
         self.mark_repaired(body.id, body.amount, true);
@@ -343,6 +352,9 @@ impl<'a> Booking<'a> {
             withheld: body.debit_withheld,
             ..self.begin(self.custodian().or_else(|| self.owner_of(body.debit)))
         };
+        if let Some(hold) = self.wallet.holds.find(posting.requester, body.hold) {
+            self.wallet.metadata.handle_end(hold);
+        }
         let posting = self.wallet.holds.close(posting);
         let place = self.push_debit(posting);
         self.remember(place, IdKind::Resolution, body.hold);

@@ -10,7 +10,7 @@ use wire::{AttachmentBuffer, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The kinds of optional request data ("attachments") that are saved in the details log. Others are dropped.
-const STORED: [AttachmentKind; 11] = [
+const STORED: [AttachmentKind; 13] = [
     AttachmentKind::Strings,
     AttachmentKind::Metadata,
     AttachmentKind::ValueDate,
@@ -22,6 +22,8 @@ const STORED: [AttachmentKind; 11] = [
     AttachmentKind::Original,
     AttachmentKind::HistoryId,
     AttachmentKind::Reference,
+    AttachmentKind::CountsAt,
+    AttachmentKind::ClosedBefore,
 ];
 
 /// The location of a posting's details in the details log. Empty for most postings.

@@ -13,6 +13,7 @@
 //! | `details` | metadata and other attachments of requests |
 //! | `transfers` | the index from request id to posting |
 //! | `references` | the index from reference to postings |
+//! | `metadata` | the search of postings and accounts by metadata |
 //! | `statement` | merges the postings with all other changes to a participant's accounts |
 //! | `retention` | decides which postings outlive `[archive] postings` |
 //! | `scan` | visits all balances at one position of the log |
@@ -31,6 +32,7 @@ mod booking;
 mod dated_past;
 mod details;
 mod holds;
+mod metadata;
 mod positions;
 mod postings;
 mod recent_ids;
@@ -50,6 +52,7 @@ pub use accounts::{Accounts, Funds};
 pub use dated_past::{DatedEntry, DatedPast};
 pub(crate) use details::DetailsRange;
 pub use details::{Details, DetailsLog};
+pub use metadata::MetadataEntry;
 pub use postings::{AccountPast, Positioned, Posting, PostingKind};
 pub(crate) use retention::remove_postings;
 pub use retention::transit_postings_after;
@@ -65,6 +68,7 @@ use crate::ledger::Ledger;
 use booking::{Booking, LastRequest};
 use exchange_messages::{AccountId, AccountName, ClOrdId, ExchangeEvent, Money, ParticipantId};
 use holds::OpenHolds;
+use metadata::MetadataIndex;
 use persist::Bytes;
 use positions::Positions;
 use sent_money::SentMoney;
@@ -83,6 +87,7 @@ pub struct Wallet {
     /// The index from a request's id to its posting.
     pub transfers: TransferIndex,
     pub(crate) references: TransferIndex,
+    pub(crate) metadata: MetadataIndex,
     /// The open holds.
     pub holds: OpenHolds,
     /// The cross-cluster transfers in flight.
@@ -119,6 +124,7 @@ impl Default for Wallet {
             accounts: Accounts::default(),
             transfers: TransferIndex::new(transfers::Keys::Ids),
             references: TransferIndex::new(transfers::Keys::References),
+            metadata: MetadataIndex::default(),
             holds: OpenHolds::default(),
             sent: SentMoney::default(),
             value_dates: ValueDates::default(),

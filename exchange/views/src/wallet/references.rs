@@ -15,7 +15,7 @@ use wire::{Nanos, Outbound};
 const MAX_POSITIONS: usize = 2_048;
 
 /// The key of a reference in the index.
-fn key(reference: [u8; 16]) -> [u8; 20] {
+pub(super) fn key(reference: [u8; 16]) -> [u8; 20] {
     std::array::from_fn(|at| reference.get(at).copied().unwrap_or(0))
 }
 
@@ -32,14 +32,15 @@ impl Wallet {
     /// which case the caller must scan the log.
     pub fn search_reference(&self, owner: ParticipantId, reference: [u8; 16]) -> Option<ReferenceSearch> {
         let is_indexed = reference != [0; 16] && !self.references.is_incomplete();
-        is_indexed
-            .then(|| ReferenceSearch(self.references.search_key(owner, IdKind::Reference, key(reference))))
+        is_indexed.then(|| {
+            ReferenceSearch(vec![self.references.search_key(owner, IdKind::Reference, key(reference))])
+        })
     }
 }
 
-/// A search by reference that can continue after the state lock is released.
+/// A search for the postings under any of some keys. It can continue after the state lock is released.
 #[derive(Debug)]
-pub struct ReferenceSearch(IndexSearch);
+pub struct ReferenceSearch(pub(super) Vec<IndexSearch>);
 
 impl ReferenceSearch {
     /// Like [`search_postings`](super::postings::search_postings), but visits only the positions that have
@@ -64,7 +65,12 @@ impl ReferenceSearch {
         if unread < log.begin() {
             unread = 0;
         }
-        let numbers = self.0.numbers(unread, MAX_POSITIONS)?;
+        let mut numbers = Vec::new();
+        for search in &self.0 {
+            numbers.extend(search.numbers(unread, MAX_POSITIONS)?);
+        }
+        numbers.sort_unstable();
+        numbers.truncate(MAX_POSITIONS);
         let mut page =
             PostingPage { postings: Vec::new(), last: after, has_more: numbers.len() == MAX_POSITIONS };
         for number in numbers {

@@ -36,6 +36,8 @@ pub enum IdKind {
     Resolution = 2,
     /// The postings with this reference.
     Reference = 3,
+    /// The postings with this entry in their metadata.
+    Metadata = 4,
 }
 
 /// The checksum state of a file that an earlier release wrote without checksums.

@@ -70,6 +70,9 @@ pub(crate) enum ExchangeCommand {
     VoidHold(WithIdentity<VoidHoldArgs>),
     /// Gives a participant rights in the ledger, or takes them away.
     LedgerRights(WithIdentity<LedgerRightsArgs>),
+    /// Closes or reopens periods of the books, or sets their time zone (rules 11).
+    #[command(subcommand)]
+    Books(super::books::BooksCommand),
     /// Creates an API key and shows its token. It works at once at every web node with a trusted session.
     CreateKey(WithIdentity<CreateKeyArgs>),
     /// Revokes an API key permanently, with the keys that it has made. Open orders stay.
@@ -136,6 +139,7 @@ impl ExchangeCommand {
             Self::MoveAccount(args) => args.run(),
             Self::VoidHold(args) => args.run(),
             Self::LedgerRights(args) => args.run(),
+            Self::Books(command) => command.run(),
             Self::CreateKey(args) => args.run(),
             Self::RevokeKey(args) => args.run(),
             Self::Trust(args) => args.run(),

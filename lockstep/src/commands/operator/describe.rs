@@ -186,7 +186,7 @@ pub(super) fn result(
                 )
             }
             (Ok(EventData::AdministrationRefused(body)), _) => {
-                let reason = match (actions::explain_contract_refusal(body, event.attachments()), body.reason) {
+                let reason = match (actions::explain_refusal(body, event.attachments()), body.reason) {
                     (Some((_, text)), _) => text,
                     // No other instrument gives an operator this reason.
                     (None, RejectReason::UnsupportedOrder) => {

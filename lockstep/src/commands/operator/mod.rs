@@ -11,6 +11,7 @@
 //! | [`deposit`] | deposits and withdrawals |
 //! | [`account`] | what accounts and participants may do in the ledger, and in which cluster an account is |
 //! | [`api_keys`] | API keys, and the sessions that act for them |
+//! | [`books`] | closes and reopens periods |
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`market`] | ticks, lots, fees and delisting |
 //! | [`contract`] | lists, ends and settles contracts |
@@ -20,6 +21,7 @@
 
 mod account;
 mod api_keys;
+mod books;
 mod checks;
 mod client;
 mod commands;

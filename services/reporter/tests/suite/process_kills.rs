@@ -160,7 +160,7 @@ fn a_reporter_killed_while_clients_trade_writes_every_record_once() {
     end_the_day(&configuration, other);
     // This process has the ports of the other one now, so the first one takes its files of the day's end.
     cluster.stop_node(&reporter.name).unwrap_or_else(|error| panic!("{error:#}"));
-    for table in ["balances", "house_balances", "positions", "books", "instruments"] {
+    for table in ["accounts", "balances", "house_balances", "positions", "books", "instruments"] {
         let [from, to] =
             [other, reporter].map(|node| configuration.data_of(node).join("reports").join(table));
         // It has its own only if the test has passed midnight.

@@ -115,10 +115,10 @@ struct Search {
 }
 
 impl Search {
-    fn of(query: Option<&str>) -> Result<Self, Problem> {
+    fn of(query: Option<&str>, app: &crate::app::App) -> Result<Self, Problem> {
         let mut fields = Fields::of_query(query)?;
         let (limit, before) = page(&mut fields)?;
-        let (operator, kind, period) = (fields.text("operator")?, fields.text("kind")?, fields.period()?);
+        let (operator, kind, period) = (fields.text("operator")?, fields.text("kind")?, fields.period(app)?);
         fields.finish()?;
         let kinds = exchange_control::actions::kinds();
         if kind.as_ref().is_some_and(|kind| !kinds.contains(kind)) {
@@ -164,7 +164,7 @@ pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let search = Search::of(query.as_deref())?;
+    let search = Search::of(query.as_deref(), &admin.app)?;
     let log = admin.app.state().history.log::<AuditRecord>(LogKey::Audit);
     Ok(json(&search.run(&log).map_err(|error| history_unavailable(&error))?))
 }

@@ -179,7 +179,8 @@ fn new_name(name: &str) -> Result<(AccountName, AttachmentBuffer), Problem> {
 fn expiry(context: &Context<'_>, given: Option<Value>) -> Result<Nanos, Problem> {
     let text = given.map(|given| given.as_str().map_or_else(|| given.to_string(), str::to_owned));
     let Some(text) = text else { return Ok(Nanos(0)) };
-    let expires = Fields::of_query(None)?.with("expireTime", text)?.time("expireTime")?;
+    let expires =
+        Fields::of_query(None)?.with("expireTime", text)?.time("expireTime", &context.state.books)?;
     expires
         .filter(|at| *at > context.admin.app.clock.now())
         .ok_or_else(|| invalid("expireTime", "expireTime must be in the future"))

@@ -240,6 +240,17 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         action::<customers::RemoveKey>(Staff),
         action::<customers::ChangeSession>(Staff),
         action::<customers::TrustNode>(Staff),
+        endpoint::<super::books::BooksSettings>(
+            Staff,
+            "get",
+            "/admin/v1/books",
+            get(super::books::show),
+            "getBooks",
+            &[],
+        ),
+        action::<super::books::CloseBooks>(Staff),
+        action::<super::books::ReopenBooks>(Staff),
+        action::<super::books::SetBooksZone>(Staff),
         action::<money::NewMovement>(Staff),
         action::<holds::VoidCustomerHold>(Staff),
     ]

@@ -115,12 +115,12 @@ pub(super) async fn sum(admin: &Admin, groups: Vec<String>, has_shares: bool) ->
     summed.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
-fn read_question(fields: &mut Fields) -> Result<Question, Problem> {
+fn read_question(fields: &mut Fields, app: &crate::app::App) -> Result<Question, Problem> {
     let groups = fields.text("groups")?.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
     let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
-    let (from, seq) = (fields.time("startTime")?, fields.id("seq")?.map(Outbound));
+    let (from, seq) = (fields.time("startTime", app)?, fields.id("seq")?.map(Outbound));
     let wrong = |field, detail: &str| Err(Problem::rule(field, Code::InvalidTime, detail));
-    let before = match (fields.time("endTime")?, fields.time("at")?) {
+    let before = match (fields.time("endTime", app)?, fields.time("at", app)?) {
         (Some(_), Some(_)) => return wrong("at", "give either at or endTime"),
         (None, None) if basis == Basis::ValueDate => {
             return wrong("endTime", "a report by value date needs endTime or at");
@@ -167,7 +167,7 @@ pub(super) async fn trial_balance(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let question = read_question(&mut fields)?;
+    let question = read_question(&mut fields, &admin.app)?;
     let format = fields.word("format", &[("json", Format::Json), ("csv", Format::Csv)])?;
     fields.finish()?;
     let report = match question {

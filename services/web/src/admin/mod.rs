@@ -19,6 +19,7 @@ mod access;
 mod actions;
 mod approvals;
 mod audit;
+mod books;
 mod contract_results;
 mod contracts;
 mod control;

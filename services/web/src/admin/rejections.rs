@@ -2,7 +2,7 @@
 
 use crate::api::{Code, Problem};
 use axum::http::StatusCode;
-use exchange_control::actions::explain_contract_refusal;
+use exchange_control::actions::explain_refusal;
 use exchange_messages::CommandKind;
 use exchange_messages::event::{AdministrationRefused, RejectReason};
 use wire::Attachments;
@@ -75,7 +75,7 @@ pub(super) fn rejected(refused: &AdministrationRefused, attached: Attachments<'_
             format!("after it, {debts}; nothing was changed. Allow the debt if it must be done anyway");
         return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail).of("allowDebt");
     }
-    let (field, text) = explain_contract_refusal(refused, attached).unzip();
+    let (field, text) = explain_refusal(refused, attached).unzip();
     let text = text
         .or_else(|| explain_rejection(kind, reason).map(str::to_owned))
         .unwrap_or_else(|| format!("{reason:?}"));

@@ -2,8 +2,11 @@
 
 use super::json_tree::{self, Node, Object, shorten};
 use super::problem::{Code, Problem};
+use crate::app::App;
 use axum::http::StatusCode;
 use decimals::decimal::{self, DecimalError};
+use exchange_control::books::{When, WhenError, zone_of};
+use exchange_messages::books::Books;
 use exchange_messages::{Money, Price, Qty};
 use serde_json::{Number, Value};
 use smol_str::SmolStr;
@@ -25,8 +28,7 @@ pub(crate) struct Time;
 impl PartialSchema for Time {
     fn schema() -> RefOr<Schema> {
         // The schema has only one of the two types, because generated clients cannot put a union into a query.
-        let description =
-            "milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted";
+        let description = "milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted, or with a day in the time zone of the books";
         ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0)).description(Some(description)).into()
     }
 }
@@ -210,9 +212,9 @@ impl Fields {
     }
 
     /// Reads the half-open period from `startTime` to `endTime`. A missing bound leaves that side unlimited.
-    pub(crate) fn period(&mut self) -> Result<Range<Nanos>, Problem> {
-        let start = self.time("startTime")?.unwrap_or(Nanos(0));
-        let end = self.time("endTime")?.unwrap_or(Nanos(u64::MAX));
+    pub(crate) fn period(&mut self, books: &impl BooksSource) -> Result<Range<Nanos>, Problem> {
+        let start = self.time("startTime", books)?.unwrap_or(Nanos(0));
+        let end = self.time("endTime", books)?.unwrap_or(Nanos(u64::MAX));
         if start > end {
             let detail = "startTime is after endTime";
             return Err(Problem::rule("startTime", Code::InvalidTime, detail));
@@ -220,8 +222,17 @@ impl Fields {
         Ok(start..end)
     }
 
-    /// An optional point in time.
-    pub(crate) fn time(&mut self, name: &'static str) -> Result<Option<Nanos>, Problem> {
+    /// An optional point in time. A bare date means the start of that day in the books' time zone.
+    pub(crate) fn time(
+        &mut self,
+        name: &'static str,
+        books: &impl BooksSource,
+    ) -> Result<Option<Nanos>, Problem> {
+        self.when(name)?.map(|when| instant(name, when, books)).transpose()
+    }
+
+    /// An optional instant or day.
+    pub(crate) fn when(&mut self, name: &'static str) -> Result<Option<When>, Problem> {
         let text = match self.0.remove(name) {
             None | Some(Node::Null) => return Ok(None),
             Some(Node::Text(text)) => text.into(),
@@ -235,20 +246,20 @@ impl Fields {
             // A number that overflows is rejected like any other that is too large.
             let millis = text.parse().unwrap_or(u64::MAX);
             return match millis {
-                0 => Ok(Some(Nanos(0))),
-                _ if MILLIS.contains(&millis) => Ok(Some(Nanos(millis.saturating_mul(Nanos::MILLI.0)))),
+                0 => Ok(Some(When::Instant(Nanos(0)))),
+                _ if MILLIS.contains(&millis) => {
+                    Ok(Some(When::Instant(Nanos(millis.saturating_mul(Nanos::MILLI.0)))))
+                }
                 _ if millis < MILLIS.start => {
                     Err(rejected("must be in milliseconds, and looks like seconds"))
                 }
                 _ => Err(rejected("must be in milliseconds, and looks like microseconds or nanoseconds")),
             };
         }
-        let nanos = parse_iso(&text).ok_or_else(|| {
-            Problem::field(name, format!("{name} must be milliseconds since the Unix epoch, or a time with its offset, such as \"2026-12-24T09:30:00Z\""))
-        })?;
-        u64::try_from(nanos)
-            .map(|nanos| Some(Nanos(nanos)))
-            .map_err(|_| rejected("must be between 1970 and 2554"))
+        parse_iso(&text).map(Some).map_err(|error| match error {
+            WhenError::Malformed => Problem::field(name, format!("{name} must be milliseconds since the Unix epoch, a day, or a time with its offset, such as \"2026-12-24T09:30:00Z\"")),
+            WhenError::OutOfRange => rejected("must be between 1970 and 2554"),
+        })
     }
 
     /// The optional id of an order or trade, as digits.
@@ -366,18 +377,40 @@ fn whole_number(number: &Number) -> Option<u64> {
     number.as_u64().or_else(|| Some(format!("{:.0}", written_otherwise()?.abs()).parse().unwrap_or(u64::MAX)))
 }
 
-/// Parses an ISO 8601 timestamp with an offset, or a date in UTC, into Unix nanoseconds.
-fn parse_iso(text: &str) -> Option<i128> {
+/// Parses an ISO 8601 timestamp with an offset, or a date.
+fn parse_iso(text: &str) -> Result<When, WhenError> {
     // An unescaped `+` in a URL is decoded as a space, so restore the sign of the UTC offset.
-    let offset = text.len().checked_sub("+00:00".len())?;
-    let text = match text.as_bytes().get(offset) {
-        Some(b' ') if text.is_char_boundary(offset) => format!("{}+{}", &text[..offset], &text[offset + 1..]),
-        _ => text.to_owned(),
-    };
-    let time = text.parse::<jiff::Timestamp>().ok();
-    // Parsing a `Date` would also accept a time of day without an offset, and drop that time.
-    let day = || format!("{text}T00:00:00Z").parse().ok();
-    time.or_else(day).map(jiff::Timestamp::as_nanosecond)
+    match text.split_at_checked(text.len().saturating_sub("+00:00".len())) {
+        Some((time, offset)) if offset.starts_with(' ') => format!("{time}+{}", &offset[1..]).parse(),
+        _ => text.parse(),
+    }
+}
+
+/// Where the settings of the books come from. They are asked for only if a request has a bare date.
+pub(crate) trait BooksSource {
+    fn books(&self) -> Books;
+}
+
+impl BooksSource for Books {
+    fn books(&self) -> Books {
+        *self
+    }
+}
+
+/// Takes the state's lock, which the caller must therefore not hold.
+impl BooksSource for App {
+    fn books(&self) -> Books {
+        self.state().books
+    }
+}
+
+/// The instant that the field `name` stands for.
+pub(crate) fn instant(name: &'static str, when: When, books: &impl BooksSource) -> Result<Nanos, Problem> {
+    when.instant(|| zone_of(books.books())).map_err(|error| {
+        let detail =
+            format!("this node does not know the books' time zone {}: give {name} an offset", error.name);
+        Problem::rule(name, Code::InvalidTime, detail)
+    })
 }
 
 #[cfg(test)]
@@ -453,14 +486,14 @@ mod tests {
     #[test]
     fn a_time_with_too_many_digits_is_implausible_and_not_malformed() {
         let mut fields = Fields::of_query(Some("at=222215424107537748377731072")).expect("a query");
-        assert_eq!(fields.time("at").expect_err("too large").code, Code::InvalidTime);
+        assert_eq!(fields.time("at", &Books::default()).expect_err("too large").code, Code::InvalidTime);
     }
 
     #[test]
     fn times_are_milliseconds_or_iso_and_plausible() {
         let period = |start: &str, end: &str| {
             let mut fields = Fields::of_query(Some(&format!("startTime={start}&endTime={end}")))?;
-            fields.period()
+            fields.period(&Books::default())
         };
         let noon = Nanos(1_798_113_600 * Nanos::SECOND.0);
         for text in [
@@ -502,8 +535,11 @@ mod tests {
         let mut fields = body(r#"{"a": 6e4, "b": 1.5, "c": 1798113600000.0, "d": 1e300}"#);
         assert_eq!(fields.number("a", 0..=60_000).ok(), Some(Some(60_000)));
         assert!(fields.number("b", 0..=9).is_err());
-        assert_eq!(fields.time("c").ok(), Some(Some(Nanos::from_millis(1_798_113_600_000))));
-        assert_eq!(fields.time("d").expect_err("too late").code, Code::InvalidTime);
+        assert_eq!(
+            fields.time("c", &Books::default()).ok(),
+            Some(Some(Nanos::from_millis(1_798_113_600_000)))
+        );
+        assert_eq!(fields.time("d", &Books::default()).expect_err("too late").code, Code::InvalidTime);
     }
 
     #[test]

@@ -137,7 +137,7 @@ pub(super) async fn create(
     let mut fields = Fields::of_body(&body)?;
     let scopes = scopes(&Fields::required("scopes", fields.list("scopes")?)?)?;
     let own_expiry = app.state().keyring.key(trader.session).map(|own| own.expires);
-    let expires = fields.time("expireTime")?.or(own_expiry).unwrap_or_default();
+    let expires = fields.time("expireTime", &*app)?.or(own_expiry).unwrap_or_default();
     fields.finish()?;
     let token = new_token();
     let hash = TokenHash::of_token(token.as_bytes());

@@ -214,7 +214,7 @@ pub(super) async fn trades(
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
     let symbol = Fields::required("symbol", fields.text("symbol")?)?;
-    let period = fields.period()?;
+    let period = fields.period(&*app)?;
     let limit = PageSize::limit(&mut fields)?;
     let cursor = crate::api::read_cursor(&mut fields)?;
     fields.finish()?;
@@ -277,10 +277,10 @@ pub(super) async fn candles(
     let mut fields = Fields::of_query(query.as_deref())?;
     let symbol = Fields::required("symbol", fields.text("symbol")?)?;
     let interval = Fields::required("resolution", fields.word("resolution", &Interval::names())?)?;
-    let period = fields.period()?;
+    let period = fields.period(&*app)?;
     let limit = fields.number("limit", 1..=MAX_CANDLES)?.unwrap_or(DEFAULT_CANDLES);
     let limit = usize::try_from(limit).unwrap_or(1);
-    let after = fields.time("after")?;
+    let after = fields.time("after", &*app)?;
     fields.finish()?;
     let terms = instrument(&app.state(), &symbol)?.terms;
     let candles = match after {

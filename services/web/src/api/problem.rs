@@ -157,6 +157,8 @@ pub(crate) enum Code {
     AccountInUse,
     /// The credit account would exceed its `max_balance`.
     MaxBalanceExceeded,
+    /// The `value_date` lies in a closed period of the books.
+    BooksClosed,
     /// An operator has not allowed this key's owner to set credit limits.
     CreditNotPermitted,
     /// An operator has set the account's status, and only an operator changes it.

@@ -412,6 +412,17 @@ impl Model {
                 self.then_first_slice(|model| model.settle_contract(c)).map(|()| self.announce_nothing(c.act))
             }
             _ if command.since().0 == 11 && self.rules < 11 => Err(RejectReason::OutOfRange),
+            Command::CloseBooks(c) if { c.before }.0 > self.now => Err(RejectReason::OutOfRange),
+            Command::CloseBooks(c) if { c.before }.0 < self.ledger.closed_before => {
+                Err(RejectReason::TooLate)
+            }
+            Command::ReopenBooks(c) if { c.from }.0 > self.ledger.closed_before => Err(RejectReason::TooLate),
+            Command::CloseBooks(&exchange_messages::command::CloseBooks { before: at, act })
+            | Command::ReopenBooks(&exchange_messages::command::ReopenBooks { from: at, act }) => {
+                self.ledger.closed_before = at.0;
+                return self.announce_nothing(act);
+            }
+            Command::SetBooksZone(c) => return self.announce_nothing(c.act),
             Command::StopResult(c) => self.stop_result(c).map(|()| self.announce_nothing(c.act)),
             Command::Clarify(c) => self.clarify(c).map(|()| self.announce_nothing(c.act)),
             Command::AddToDraft(c) => self.add_to_draft(c).map(|()| self.announce_nothing(c.act)),
@@ -433,6 +444,7 @@ impl Model {
     /// §10: what has happened later than now has happened now, and nothing waits longer than its delay.
     fn reset_time(&mut self) {
         let now = self.now;
+        self.ledger.closed_before = self.ledger.closed_before.min(now);
         self.day_began = self.day_began.min(now);
         self.numbers_began.values_mut().for_each(|began| *began = now.min(*began));
         self.moved.values_mut().for_each(|(_, at)| *at = now.min(*at));

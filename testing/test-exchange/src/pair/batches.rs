@@ -118,7 +118,7 @@ impl Generator {
             draft.attached.add_bytes(AttachmentKind::Metadata, d.of(&[b"{}", b"[]"]));
         }
         if matches!(draft.action(), Action::Transfer(_)) && d.one_in(20) {
-            draft.attached.add(&ValueDate { at: Nanos(d.of(&[1, 2])) });
+            draft.attached.add(&ValueDate { at: Nanos(d.of(&[1, 2, 3, ValueDate::LIMIT.0])) });
         }
         draft
     }

@@ -240,6 +240,14 @@ impl Generator {
         if self.latest < Rules(6) {
             return self.for_account(model, d, account);
         }
+        if self.latest >= Rules(11) && d.one_in(12) {
+            let at = wire::Nanos(d.of(&[0, 2, 3, u64::MAX]));
+            return if d.one_in(2) {
+                OwnedCommand::extra(&CloseBooks { before: at, act: act() })
+            } else {
+                OwnedCommand::extra(&ReopenBooks { from: at, act: act() })
+            };
+        }
         if d.one_in(10) {
             let (participant, rights) = (self.any_participant(d), LedgerRights { bits: d.below(17) as u8 });
             let command =

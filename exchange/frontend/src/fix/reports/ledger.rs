@@ -298,6 +298,8 @@ const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
             "this name is reserved for another cluster, participant or service: choose another one"
         }
         RefusalDetail::LinkChanged => "the link to the other cluster has changed: read it again",
+        RefusalDetail::BooksClosed => "the books are closed at this value date: choose a later one",
+        RefusalDetail::DateTooLate => "the value date must be before the year 2100",
         _ => return None,
     })
 }

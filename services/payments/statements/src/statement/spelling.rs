@@ -6,7 +6,7 @@
 
 use encoding_rs::Encoding;
 use jiff::civil::Date;
-use jiff::tz::Offset;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -272,32 +272,43 @@ pub(super) fn parse_date(cell: &str, order: Option<DateOrder>) -> Result<Date, S
     }
 }
 
-/// Reads a date with an optional time of day, or Unix milliseconds. A time without an offset is in UTC.
-pub(super) fn parse_time(cell: &str, order: Option<DateOrder>) -> Result<Timestamp, String> {
+/// Reads a date with an optional time of day, or Unix milliseconds. A time without an offset is in `zone`.
+pub(super) fn parse_time(cell: &str, order: Option<DateOrder>, zone: &TimeZone) -> Result<Timestamp, String> {
     let wrong = || format!("{cell:?} is not a date or a time such as 2026-12-24 or 2026-12-24T09:30:00Z");
     // Twelve digits could also be a date with hour and minute.
     if let (13, Ok(millis)) = (cell.len(), cell.parse()) {
         return Timestamp::from_millisecond(millis).map_err(|_| wrong());
     }
-    let midnight = Offset::UTC.to_timestamp(parse_date(cell, order)?.into()).ok();
-    midnight
-        .zip(time_of_day(cell))
-        .and_then(|(midnight, time)| midnight.checked_add(time).ok())
-        .ok_or_else(wrong)
+    let (date, (time, has_offset)) = (parse_date(cell, order)?, time_of_day(cell).ok_or_else(wrong)?);
+    let local = jiff::civil::DateTime::from(date).checked_add(time).map_err(|_| wrong())?;
+    if has_offset {
+        Offset::UTC.to_timestamp(local).map_err(|_| wrong())
+    } else if time.is_zero() {
+        // A day has a start even if the clocks skip its midnight.
+        zone.to_timestamp(local).map_err(|_| wrong())
+    } else {
+        let ambiguous = |_| {
+            format!(
+                "the clocks skip or repeat {cell:?} when daylight saving time changes: add its offset, as in +01:00"
+            )
+        };
+        zone.to_ambiguous_timestamp(local).unambiguous().map_err(ambiguous)
+    }
 }
 
-/// The time from midnight UTC of a cell's date. Returns `None` if the cell has more than a date, and the rest is
-/// not understood: ignoring it could move a transfer into another month.
-fn time_of_day(text: &str) -> Option<SignedDuration> {
+/// The time from midnight of a cell's date, and whether the cell has an offset, in which case that is midnight UTC.
+/// Returns `None` if the cell has more than a date, and the rest is not understood: ignoring it could move a transfer
+/// into another month.
+fn time_of_day(text: &str) -> Option<(SignedDuration, bool)> {
     let is_only_date = |text: &str| text.bytes().filter(u8::is_ascii_digit).count() <= "20261224".len();
     if let Some((_, fraction)) =
         text.split_once(['.', ',']).filter(|(days, _)| days.len() == 5 && days.parse::<u32>().is_ok())
     {
         let part_of_day: f64 = format!("0.{fraction}").parse().ok().filter(|part| *part < 1.0)?;
-        return SignedDuration::try_from_secs_f64((part_of_day * 86_400.0).round()).ok();
+        return Some((SignedDuration::try_from_secs_f64((part_of_day * 86_400.0).round()).ok()?, false));
     }
     let Some((before_colon, _)) = text.split_once(':') else {
-        return is_only_date(text).then_some(SignedDuration::ZERO);
+        return is_only_date(text).then_some((SignedDuration::ZERO, false));
     };
     let date = before_colon.trim_end_matches(|c: char| c.is_ascii_digit());
     if !is_only_date(date) || !date.ends_with(|c: char| c == 'T' || c.is_whitespace()) {
@@ -313,10 +324,11 @@ fn time_of_day(text: &str) -> Option<SignedDuration> {
         (_, Some(zone)) if hour <= 12 => (hour % 12 + 12, zone),
         _ => (hour, rest),
     };
+    let has_offset = !zone.trim().is_empty();
     let zone = zone.trim().trim_start_matches("UTC").trim_start_matches("GMT");
     let zone = if zone.is_empty() { "Z" } else { zone };
     let on_first_day: Timestamp = format!("1970-01-01T{hour:02}:{minutes}{zone}").parse().ok()?;
-    Some(on_first_day.as_duration())
+    Some((on_first_day.as_duration(), has_offset))
 }
 
 #[cfg(test)]
@@ -400,7 +412,13 @@ mod tests {
 
     #[test]
     fn a_time_of_day_is_read_or_rejected_but_never_ignored() {
-        let read = |text| parse_time(text, None).map(|time| time.to_string());
+        let zurich = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        let local = |text| parse_time(text, None, &zurich).map(|time| time.to_string());
+        assert_eq!(local("2026-04-01").as_deref(), Ok("2026-03-31T22:00:00Z"));
+        assert_eq!(local("2026-03-29 12:00").as_deref(), Ok("2026-03-29T10:00:00Z"));
+        assert_eq!(local("2026-10-25 02:30 UTC").as_deref(), Ok("2026-10-25T02:30:00Z"));
+        assert!(local("2026-10-25 02:30").unwrap_err().contains("add its offset"));
+        let read = |text| parse_time(text, None, &TimeZone::UTC).map(|time| time.to_string());
         for text in [
             "2026-12-24T22:30:00Z",
             "2026-12-24 22:30",

@@ -241,8 +241,13 @@ impl Row {
     ///
     /// # Errors
     /// The cell is not a valid date or time, or can be read in two ways.
-    pub fn time(&self, column: Option<Column>) -> Result<jiff::Timestamp, StatementError> {
-        spelling::parse_time(self.text(column), self.spelling.date_order).map_err(|cause| self.error(cause))
+    pub fn time(
+        &self,
+        column: Option<Column>,
+        zone: &jiff::tz::TimeZone,
+    ) -> Result<jiff::Timestamp, StatementError> {
+        spelling::parse_time(self.text(column), self.spelling.date_order, zone)
+            .map_err(|cause| self.error(cause))
     }
 
     /// The date in a column.

@@ -4,7 +4,7 @@ use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
 use crate::json::{amount, contract_symbol, millis};
-use exchange_messages::batch::{RefusalDetail, Reverses, ValueDate};
+use exchange_messages::batch::{ClosedBefore, CountsAt, RefusalDetail, Reverses, ValueDate};
 use exchange_messages::event::RejectReason;
 use exchange_messages::terms::{AccountStatus, Overdraft};
 use exchange_messages::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
@@ -238,6 +238,9 @@ pub(crate) struct Annotations {
     /// The value date for the client's accounting, in Unix milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value_date: Option<u64>,
+    /// Present if the books were closed at `value_date`: the start of the open period, at which the money counts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) counts_at: Option<u64>,
     /// Id of the transfer that this one reverses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reverses: Option<String>,
@@ -259,6 +262,10 @@ impl Annotations {
             .map(metadata)
             .or(self.metadata.take());
         self.value_date = attachments.value().map(|ValueDate { at }| millis(at)).or(self.value_date);
+        let counts_at = attachments.value().map(|CountsAt { at }| at).filter(|at| *at != CountsAt::LOG_TIME);
+        let earliest = counts_at.or(attachments.value().map(|ClosedBefore { at }| at)).map(millis);
+        self.counts_at =
+            self.counts_at.max(earliest.filter(|at| self.value_date.is_some_and(|date| date < *at)));
         self.reverses = attachments.value().and_then(|Reverses { original }| text(original));
         self.reverses.iter_mut().for_each(|id| details.expand(id));
     }

@@ -20,6 +20,7 @@ use exchange_messages::keys::Scopes;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use wire::Nanos;
 
 /// The most ids, and the most accounts, in one request.
 const MAX_ITEMS: usize = 1_000;
@@ -43,10 +44,18 @@ pub(crate) struct ImportCheckRequest {
 pub(crate) struct ImportCheck {
     /// The requests whose ids are used.
     transfers: Vec<TransferView>,
-    /// The accounts that belong to this key's owner.
+    /// The accounts that belong to this key's owner and, if that is a custodian, to others.
     accounts: Vec<WalletAccount>,
     /// The names that belong to other participants.
     taken_names: Vec<String>,
+    /// For a custodian, the owner of each of `taken_names`.
+    owners: Vec<i64>,
+    /// Whether this key may move money between the accounts of others.
+    is_custodian: bool,
+    /// The start of the open period of the books, in Unix milliseconds; 0 if nothing is closed.
+    closed_before: i64,
+    /// The time zone of the books.
+    time_zone: String,
     /// All currencies.
     currencies: Vec<ImportCurrency>,
     /// The number of this key's owner.
@@ -132,7 +141,15 @@ fn look_up(app: &App, trader: Trader, ids: &[String], names: &[String]) -> Resul
             Some(account) if is_owned(&state, account, owner) => {
                 check.accounts.push(WalletAccount::of(&state, account));
             }
-            Some(_) => check.taken_names.push(name.clone()),
+            Some(account) => {
+                check.taken_names.push(name.clone());
+                if let Some(other) =
+                    state.wallet.owner_of(&state.ledger, account).filter(|_| check.is_custodian)
+                {
+                    check.accounts.push(WalletAccount::of(&state, account));
+                    check.owners.push(other.0.into());
+                }
+            }
             None => {}
         }
     }
@@ -149,6 +166,11 @@ fn terms_of(app: &App, trader: Trader) -> (ParticipantId, ImportCheck) {
         transfers: Vec::new(),
         accounts: Vec::new(),
         taken_names: Vec::new(),
+        owners: Vec::new(),
+        is_custodian: state.wallet.custodians.contains(&owner)
+            && trader.scopes.includes(Scopes::WITHDRAW.with(Scopes::READ)),
+        closed_before: { state.books.closed_before }.0.div_ceil(Nanos::MILLI.0).cast_signed(),
+        time_zone: state.books.zone_name(),
         currencies: currencies
             .map(|it| ImportCurrency { code: it.code.to_string(), decimals: it.decimals.into() })
             .collect(),

@@ -27,6 +27,7 @@ pub(crate) mod holds;
 pub(super) mod import_check;
 pub(super) mod links;
 mod lookup;
+mod metadata;
 pub(crate) mod position;
 mod prepare;
 pub(crate) mod probes;

@@ -3,6 +3,7 @@
 use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
 use axum::http::StatusCode;
+use exchange_control::period_report::iso;
 use exchange_messages::AttachmentKind;
 use exchange_messages::batch::{Action, Operation, RefusalDetail};
 use exchange_messages::event::RejectReason;
@@ -111,6 +112,16 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
             Code::NotPermitted,
             "this key may not do that: paying another owner needs the scope withdraw, and the key must be valid. Nothing was done",
         ),
+        Some(D::BooksClosed) => (
+            S::UNPROCESSABLE_ENTITY,
+            Code::BooksClosed,
+            "the books are closed at this value_date: nothing was done. Choose a date in the open period, or leave it out",
+        ),
+        Some(D::DateTooLate) => (
+            S::UNPROCESSABLE_ENTITY,
+            Code::InvalidField,
+            "value_date must be before the year 2100: check its year and its unit",
+        ),
         Some(D::OverQuota) => {
             let text = "this key's owner has sent too much, or an earlier request of its batch was rejected: nothing was done, try again later";
             return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text)
@@ -133,6 +144,12 @@ pub(super) fn rejected(
     let problem = match reason {
         _ if matches!(detail, Some(D::LinkedFailed | D::KeyNotPermitted | D::OverQuota)) => {
             return with_detail(reason, detail);
+        }
+        _ if detail == Some(D::BooksClosed) => {
+            let problem = with_detail(reason, detail).of("value_date");
+            let text =
+                format!("{}. That period begins at {}", problem.detail, iso(state.books.closed_before));
+            return problem.saying(text);
         }
         R::AccountMoved => moved(cluster_of_account(state, operation, leg).as_deref()),
         R::NotPermitted

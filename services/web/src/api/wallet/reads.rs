@@ -9,7 +9,7 @@ use super::lookup::find_with_position;
 use super::position::{
     Freshness, Wanted, catch_up, history_of, read_history, wait_for_position, wait_for_time, with_position,
 };
-use super::{find_own_account, owner_of, problems, requests};
+use super::{find_own_account, metadata, owner_of, problems, requests};
 use crate::api::errors;
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
@@ -26,7 +26,7 @@ use std::io;
 use std::sync::Arc;
 use views::ExchangeState;
 use views::history::LogKey;
-use views::wallet::{AccountPast, DatedEntry, DatedPast, Posting, Statement};
+use views::wallet::{AccountPast, DatedEntry, DatedPast, MetadataEntry, Posting, Statement};
 use wire::{Nanos, Outbound};
 
 /// The most accounts by which one search of postings may filter.
@@ -50,8 +50,8 @@ pub(crate) struct PastPoint {
 
 impl PastPoint {
     /// Reads the parameters `at`, `seq` and `basis`. `None` means that the client wants the current balances.
-    pub(super) fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
-        let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
+    pub(super) fn read(fields: &mut Fields, app: &App) -> Result<Option<Self>, Problem> {
+        let end = fields.time("at", app)?.map(|at| at.saturating_add(Nanos::MILLI));
         let seq = requests::position(fields, "seq")?.map(Outbound);
         let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
         if basis == Basis::ValueDate && end.is_none() {
@@ -127,6 +127,8 @@ pub(super) fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> 
     get, path = "/v1/wallet/accounts", tag = "wallet", operation_id = "listWalletAccounts",
     params(
         ("prefix" = Option<String>, Query, description = "only those whose name has this prefix. A page can then be short or empty: continue while there is a `next`"),
+        ("metadata_key" = Option<String>, Query, description = "only those whose metadata has this key, with the value `metadata_value`"),
+        ("metadata_value" = Option<String>, Query, description = "the exact value of `metadata_key`"),
         ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
@@ -136,7 +138,7 @@ pub(super) fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> 
     ),
     responses(
         (status = 200, description = "the newest first", body = WalletAccounts, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
-        (status = 422, description = "the time is invalid"),
+        (status = 422, description = "the time is invalid, or `metadata_key` or `metadata_value` lacks the other"),
         errors::PositionNotReached,
     ),
 )]
@@ -148,11 +150,11 @@ pub(in crate::api) async fn accounts(
     let mut fields = Fields::of_query(query.as_deref())?;
     let limit = PageSize::limit(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
-    let prefix = fields.text("prefix")?.unwrap_or_default();
-    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
+    let (prefix, entry) = (fields.text("prefix")?.unwrap_or_default(), metadata::read(&mut fields)?);
+    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     let owner = owner_of(&*app.read(trader, Wanted { moment, ..freshness.into() }).await?, trader);
-    let (page, next) = find_accounts(&app, trader, owner, &prefix, before, limit).await;
+    let (page, next) = find_accounts(&app, trader, owner, (&prefix, entry.as_ref()), before, limit).await;
     let (accounts, position) = match moment {
         Some(moment) => moment.accounts(&app, trader, &page).await?,
         None => {
@@ -163,15 +165,16 @@ pub(in crate::api) async fn accounts(
     Ok(with_position(json(&WalletAccounts { accounts, next: next.map(|next| next.to_string()) }), position))
 }
 
-/// The newest accounts before a cursor whose names start with `prefix`, and the next cursor.
+/// The newest accounts before a cursor whose names start with `prefix` and whose metadata has `entry`, and the next
+/// cursor.
 ///
-/// This is a linear scan. A million names take a few milliseconds, whereas an index would add a third to the
+/// The prefix needs a linear scan. A million names take a few milliseconds, whereas an index would add a third to the
 /// memory of every account.
 async fn find_accounts(
     app: &App,
     trader: Trader,
     owner: ParticipantId,
-    prefix: &str,
+    (prefix, entry): (&str, Option<&MetadataEntry>),
     mut before: u64,
     limit: usize,
 ) -> (Vec<AccountId>, Option<u64>) {
@@ -182,7 +185,12 @@ async fn find_accounts(
         {
             let state = app.state();
             let mut searched = 0;
-            for (number, account) in state.wallet.accounts.owned_by(owner, before).take(AT_ONCE) {
+            let (accounts, start) = (&state.wallet.accounts, before);
+            let all = entry.is_none().then(|| accounts.owned_by(owner, start));
+            let described = entry.map(|entry| accounts.with_metadata(owner, entry, start));
+            for (number, account) in
+                all.into_iter().flatten().chain(described.into_iter().flatten()).take(AT_ONCE)
+            {
                 if state.wallet.short_name(account).starts_with(prefix) {
                     if page.len() == limit {
                         return (page, Some(before));
@@ -226,7 +234,7 @@ pub(in crate::api) async fn account(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
+    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     let (account, moment) = {
         let state = app.read(trader, Wanted { moment, accounts: &[Some(&name)], ..freshness.into() }).await?;
@@ -277,7 +285,7 @@ pub(in crate::api) async fn history(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let period = fields.period()?;
+    let period = fields.period(&*app)?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
     let seq = requests::position(&mut fields, "seq")?.map(Outbound);
@@ -373,6 +381,8 @@ impl HistoryPage {
         ("accounts" = Option<String>, Query, description = "only those of up to 32 accounts, whose names are separated by commas. With `account`, that account is one more"),
         ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
         ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
+        ("metadata_key" = Option<String>, Query, description = "only those whose metadata has this key, with the value `metadata_value`"),
+        ("metadata_value" = Option<String>, Query, description = "the exact value of `metadata_key`"),
         ("include" = Option<String>, Query, description = "`transfers` leaves out the deposits, withdrawals and trades of numbered accounts; default `all`", pattern = "^(all|transfers)$"),
         ("limit" = Option<u64>, Query, description = "the approximate page size; postings with the same `seq` stay on one page", minimum = 1, maximum = 1000),
         Freshness,
@@ -392,11 +402,13 @@ pub(in crate::api) async fn postings(
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
     let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
-    let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
+    let (limit, period) = (PageSize::limit(&mut fields)?, fields.period(&*app)?);
     let code = fields.number("code", 0..=u16::MAX.into())?;
     let reference =
         fields.text("reference")?.map(requests::reference).transpose()?.map(|reference| reference.bytes);
-    let has_all = includes_all_postings(&mut fields)? && code.is_none() && reference.is_none();
+    let entry = metadata::read(&mut fields)?;
+    let has_all =
+        includes_all_postings(&mut fields)? && code.is_none() && reference.is_none() && entry.is_none();
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
     let listed = fields.text("accounts")?;
     let names: Vec<_> =
@@ -409,7 +421,7 @@ pub(in crate::api) async fn postings(
     }
     let read_in = read_history(&mut fields)?;
     fields.finish()?;
-    let (statement, index, (accounts, past), position, history) = {
+    let (statement, (index, by_metadata, owner), (accounts, past), position, history) = {
         let wanted = Wanted { accounts: &names, resumed: Some((after.0, read_in)), ..freshness.into() };
         let state = app.read(trader, wanted).await?;
         let owner = owner_of(&state, trader);
@@ -431,7 +443,7 @@ pub(in crate::api) async fn postings(
         });
         (
             Statement::of(&state.history, owner, has_all),
-            index,
+            (index, entry.as_ref().and_then(|entry| state.wallet.search_metadata(owner, entry)), owner),
             (accounts, past),
             state.place.outbound,
             history_of(&state),
@@ -439,11 +451,14 @@ pub(in crate::api) async fn postings(
     };
     let page = read_files(move || {
         let is_of_account = |of: AccountId| accounts.is_empty() || accounts.contains(&of);
+        let filter = entry.map(|entry| metadata::Filter::new(&app, owner, entry));
+        let index = index.or_else(|| by_metadata?.covering(&statement.postings, after));
         let matches = |posting: &Posting| {
             posting.changes_account()
                 && code.is_none_or(|code| u64::from(posting.code) == code)
                 && reference.is_none_or(|reference| posting.reference == reference)
                 && is_of_account(posting.account)
+                && filter.as_ref().is_none_or(|filter| filter.matches(posting))
         };
         let found = match (index, &past) {
             (Some(index), _) => index.page(&statement.postings, after, &period, limit, &matches)?.into(),
@@ -451,6 +466,7 @@ pub(in crate::api) async fn postings(
             (None, None) => statement
                 .search(after, &period, limit, &matches, &|movement| is_of_account(movement.account))?,
         };
+        filter.map_or(Ok(()), metadata::Filter::finish)?;
         charge_search(
             &app,
             trader,

@@ -5,6 +5,7 @@
 
 use super::answers::StatusName;
 use super::{clusters, problems, schemas};
+use crate::api::fields::{BooksSource, instant};
 use crate::api::fields::{Fields, whole};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
@@ -13,7 +14,10 @@ use crate::idempotency::{IDEMPOTENCY_KEY, IdempotencyKey};
 use crate::router::{Currency, OwnedOperation};
 use axum::http::HeaderMap;
 use decimals::decimal::DecimalError;
-use exchange_messages::batch::{Leg, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
+use exchange_messages::batch::{
+    Leg, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, RefusalDetail, ValueDate,
+};
+use exchange_messages::event::RejectReason;
 use exchange_messages::strings::{AddString, AttachedStrings};
 use exchange_messages::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
 use exchange_messages::{AccountName, AttachmentKind, ClOrdId, Money, batch};
@@ -119,21 +123,19 @@ pub(super) struct Details {
 
 impl Details {
     fn new(
+        books: &impl BooksSource,
         reference: Option<String>,
         entries: Option<BTreeMap<String, String>>,
         date: Option<schemas::ValueDate>,
     ) -> Result<Self, Problem> {
-        /// 2100-01-01. The limit is fixed, so that a retry gets the same answer.
-        const TOO_LATE: u64 = 4_102_444_800 * Nanos::SECOND.0;
-        if date.as_ref().is_some_and(|date| date.0 >= TOO_LATE) {
-            return Err(Problem::rule(
-                "value_date",
-                Code::InvalidField,
-                "value_date must be before the year 2100: check its year and its unit",
-            ));
+        let value_date = date.map(|date| instant("value_date", date.0, books)).transpose()?;
+        // The engine checks this only from rules version 11 on.
+        if value_date >= Some(ValueDate::LIMIT) {
+            return Err(problems::with_detail(RejectReason::OutOfRange, Some(RefusalDetail::DateTooLate))
+                .of("value_date"));
         }
         let reference = reference.map(self::reference).transpose()?;
-        Ok(Self { reference, metadata: metadata(entries)?, value_date: date.map(|date| Nanos(date.0)) })
+        Ok(Self { reference, metadata: metadata(entries)?, value_date })
     }
 
     /// The bytes of the reference; zeros without one.
@@ -252,7 +254,7 @@ impl PartlyParsed {
             }
             Kind::Reverse => {
                 let body = schemas::ReversalOf::read(fields)?;
-                let details = Details::new(body.reference, body.metadata, body.value_date)?;
+                let details = Details::new(app, body.reference, body.metadata, body.value_date)?;
                 let (original, strings) = (earlier_id(&body.transaction_id)?, AttachmentBuffer::default());
                 return Ok(Request::Reverse(Reversal { original, code: body.code, details, strings }));
             }
@@ -371,7 +373,7 @@ fn balance_transfer(
     body: schemas::BalanceTransfer,
 ) -> Result<OwnedOperation, Problem> {
     const NAME: &str = "to_cluster";
-    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let details = Details::new(&state.books, body.reference, body.metadata, body.value_date)?;
     let texts = [&body.from_account, &body.to_account, &body.currency, &body.amount];
     let terms = transfer(state, id, texts, body.up_to_available, body.code, &details)?;
     let Some(cluster) = body.to_cluster else { return Ok(details.attach(OwnedOperation::new(&terms))) };
@@ -391,7 +393,7 @@ fn balance_transfer(
 }
 
 fn hold(state: &ExchangeState, id: ClOrdId, body: schemas::NewHold) -> Result<OwnedOperation, Problem> {
-    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let details = Details::new(&state.books, body.reference, body.metadata, body.value_date)?;
     let texts = [&body.from_account, &body.to_account, &body.currency, &body.amount];
     let terms = transfer(state, id, texts, body.up_to_available, body.code, &details)?;
     let timeout = body.timeout.map_or(0, u32::from);
@@ -427,7 +429,7 @@ fn transfer(
 /// A transfer between several accounts.
 fn legs(state: &ExchangeState, id: ClOrdId, body: schemas::LegsTransfer) -> Result<OwnedOperation, Problem> {
     let currency = currency(state, &body.currency)?;
-    let details = Details::new(body.reference, body.metadata, body.value_date)?;
+    let details = Details::new(&state.books, body.reference, body.metadata, body.value_date)?;
     let (code, reference) = (body.code.unwrap_or(0), details.reference_bytes());
     let leg = |leg: &schemas::Leg| {
         Ok(Leg { account: account("account", &leg.account)?, amount: amount(&leg.amount, currency, true)? })

@@ -22,13 +22,13 @@ impl Field for OwnId {
     }
 }
 
-/// A value date in Unix nanoseconds.
+/// A value date.
 #[derive(Serialize)]
-pub(super) struct ValueDate(pub(super) u64);
+pub(super) struct ValueDate(#[serde(skip)] pub(super) exchange_control::books::When);
 
 impl Field for ValueDate {
     fn read(fields: &mut Fields, name: &'static str) -> Result<Option<Self>, Problem> {
-        Ok(fields.time(name)?.map(|time| Self(time.0)))
+        Ok(fields.when(name)?.map(Self))
     }
 }
 

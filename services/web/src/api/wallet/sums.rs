@@ -72,7 +72,7 @@ pub(in crate::api) async fn sums(
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
     let prefix = fields.text("prefix")?.unwrap_or_default().to_string();
-    let (moment, freshness) = (PastPoint::read(&mut fields)?, Freshness::read(&mut fields)?);
+    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     let owner = {
         let state = app.read(trader, Wanted { moment, ..freshness.into() }).await?;

@@ -53,8 +53,12 @@ impl From<RejectReason> for Refusal {
 impl From<RefusalDetail> for Refusal {
     fn from(detail: RefusalDetail) -> Self {
         let reason = match detail {
-            RefusalDetail::InvalidChain | RefusalDetail::UpperBound => RejectReason::OutOfRange,
-            RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted => RejectReason::NotPermitted,
+            RefusalDetail::InvalidChain | RefusalDetail::UpperBound | RefusalDetail::DateTooLate => {
+                RejectReason::OutOfRange
+            }
+            RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted | RefusalDetail::BooksClosed => {
+                RejectReason::NotPermitted
+            }
             RefusalDetail::SetByOperator => RejectReason::AccountStatus,
             RefusalDetail::TransitAccount => RejectReason::AccountNotPermitted,
             RefusalDetail::ReservedName => RejectReason::AlreadyDefined,
@@ -117,6 +121,8 @@ pub(super) struct Ledger {
     restricted_by_owner: BTreeSet<u32>,
     bounds: BTreeMap<(u32, u16), Bounds>,
     rights: BTreeMap<u32, LedgerRights>,
+    /// The start of the open period.
+    pub(super) closed_before: u64,
     /// Accounts that have moved, with the account that stands for their cluster.
     moved: BTreeMap<u32, u32>,
     /// By transit account.

@@ -410,14 +410,23 @@ impl Model {
         if is_stopped {
             return Err((0, RefusalDetail::OverQuota.into()));
         }
-        let has_idle_date = |request: &Request<'_>| {
-            matches!(request.body, Body::Operation(o) if o.attachments.get(AttachmentKind::ValueDate).is_some() && !o.is_of_payments())
-                && request.partner().is_none()
-                && request.rebook().is_none()
-                && !self.has_right(request.participant, exchange_messages::batch::LedgerRights::VALUE_DATES)
-        };
-        if let Some(at) = chain.iter().position(has_idle_date).filter(|_| self.rules >= 11) {
-            return Err((at, RejectReason::NotPermitted.into()));
+        for (at, request) in chain.iter().enumerate().filter(|_| self.rules >= 11) {
+            let Body::Operation(operation) = request.body else { continue };
+            let Some(exchange_messages::batch::ValueDate { at: date }) = operation.attachments.value() else {
+                continue;
+            };
+            if operation.is_of_payments() || request.partner().is_some() || request.rebook().is_some() {
+                continue;
+            }
+            if !self.has_right(request.participant, exchange_messages::batch::LedgerRights::VALUE_DATES) {
+                return Err((at, RejectReason::NotPermitted.into()));
+            }
+            if date.0 < self.ledger.closed_before {
+                return Err((at, RefusalDetail::BooksClosed.into()));
+            }
+            if date.0 / 86_400_000_000_000 >= 47_482 {
+                return Err((at, RefusalDetail::DateTooLate.into()));
+            }
         }
         let Some(at) = chain.iter().position(|request| !request.is_always_allowed()) else { return Ok(()) };
         if self.participants.get(&chain[at].participant) == Some(&true) {

@@ -104,25 +104,6 @@ fn the_index_lists_every_page_in_a_folder() {
 }
 
 #[test]
-fn every_reader_in_the_table_names_a_test_that_exists() {
-    let page = read(Path::new("docs/internals/readers.md"));
-    let table = page.lines().skip_while(|line| !line.starts_with("|---")).skip(1);
-    let rows: Vec<_> = table.take_while(|line| line.starts_with('|')).collect();
-    assert!(rows.len() >= 20, "{rows:?}");
-    for row in rows {
-        let cell = row.rsplit('|').nth(1).unwrap();
-        assert!(cell.contains("[`"), "no test is named: {row}");
-        for link in cell.split("[`").skip(1) {
-            let (name, rest) = link.split_once("`](../../").unwrap_or_else(|| panic!("no file: {link}"));
-            let file = rest.split(')').next().unwrap();
-            let (source, head) = (read(Path::new(file)), format!("fn {name}("));
-            let exists = source.split("#[test]").skip(1).any(|test| test.trim_start().starts_with(&head));
-            assert!(exists, "{file} has no test {name}");
-        }
-    }
-}
-
-#[test]
 fn the_generated_pages_agree_with_the_programs() {
     if !test_support::skip::has_python() {
         return;

@@ -1,4 +1,4 @@
-//! Auction price determination (docs/internals/matching.md, section 5). Engines uncross the book at this
+//! Auction price determination (docs/reference/matching.md, section 5). Engines uncross the book at this
 //! price, and market data publishes it as the indicative price during the call phase.
 
 use crate::{LadderId, Level, OrderStore};

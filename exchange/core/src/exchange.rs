@@ -59,7 +59,7 @@ use wire::{
     AttachmentBuffer, Attachments, Chain, CommandBody, Epoch, EventBody, Nanos, Rules, Seq, SessionId,
 };
 
-/// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all
+/// The latest version of the rulebook (docs/reference/matching.md) that this build knows. It executes all
 /// older ones too.
 pub const RULES: Rules = exchange_schema::KNOWN_RULES;
 

@@ -1,7 +1,7 @@
 //! Determines which events consume a ledger id (idempotency key).
 //!
 //! A request consumes its id permanently if it is executed, or if it is rejected by the checks on the
-//! operation itself (`docs/internals/ledger.md`). Ids are scoped to the session's participant.
+//! operation itself (`docs/reference/ledger.md`). Ids are scoped to the session's participant.
 
 use crate::answer::StoredAnswer;
 use exchange_messages::batch::{Action, ActionKind, FirstAnswer, Rebook, Step};

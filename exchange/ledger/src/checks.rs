@@ -1,4 +1,4 @@
-//! Checks whether an account may pay or receive an amount (docs/internals/ledger.md, section 3). The checks
+//! Checks whether an account may pay or receive an amount (docs/reference/ledger.md, section 3). The checks
 //! only read, so an operation can run all of them before it changes anything.
 
 use super::Hold;

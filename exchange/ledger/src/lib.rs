@@ -1,4 +1,4 @@
-//! The ledger (docs/internals/ledger.md): participants, their accounts, and all money and shares. It executes
+//! The ledger (docs/reference/ledger.md): participants, their accounts, and all money and shares. It executes
 //! clients' transfers and holds, and knows no orders or books.
 //!
 //! A [`Ledger`] has three kinds of callers:

@@ -1,4 +1,4 @@
-//! Links to other clusters (docs/internals/ledger.md, section 9).
+//! Links to other clusters (docs/reference/ledger.md, section 9).
 //!
 //! A transit account represents another cluster. Its *link* records that cluster's history id and the last
 //! event there that this cluster's books depend on. A cluster that is restored continues under a new history

@@ -1,4 +1,4 @@
-//! Accounts that have moved to another cluster (docs/internals/ledger.md, section 7).
+//! Accounts that have moved to another cluster (docs/reference/ledger.md, section 7).
 //!
 //! A moved account can no longer pay here. Whatever it receives is forwarded as a cross-cluster transfer, and
 //! stays reserved until a coordinator has credited it in the other cluster. Since rules version 6, that

@@ -1,4 +1,4 @@
-//! Outgoing cross-cluster transfers (docs/internals/ledger.md, section 6).
+//! Outgoing cross-cluster transfers (docs/reference/ledger.md, section 6).
 //!
 //! The money stays on hold until the coordinator, which owns the transit account, has credited it in the
 //! other cluster and posts it here. The hold has no timeout and the payer cannot void it, because the money

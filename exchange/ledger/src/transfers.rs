@@ -1,4 +1,4 @@
-//! The basic ledger operations: opening accounts, transfers and holds (docs/internals/ledger.md, sections 3
+//! The basic ledger operations: opening accounts, transfers and holds (docs/reference/ledger.md, sections 3
 //! and 4).
 //!
 //! A transfer's debits and credits always sum to zero. A hold is a two-phase transfer: it reserves the

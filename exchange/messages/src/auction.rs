@@ -1,5 +1,5 @@
 //! Volatility controls: price corridors and the timing of auction call phases. Since rules version 6; see
-//! `docs/internals/matching.md`, sections 3 and 5.
+//! `docs/reference/matching.md`, sections 3 and 5.
 
 use crate::{InstrumentId, Price};
 use twox_hash::XxHash3_64;

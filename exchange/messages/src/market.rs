@@ -1,5 +1,5 @@
 //! An instrument's base asset, and the terms that can change while orders are resting: tick sizes, lot size,
-//! fees and listing status. Since rules version 6; see `docs/internals/matching.md`, sections 7 and 8.
+//! fees and listing status. Since rules version 6; see `docs/reference/matching.md`, sections 7 and 8.
 //!
 //! A command attaches only the terms that it changes. An `InstrumentDefined` or `BandsChanged` event attaches
 //! all of them, unless [`InstrumentTerms`] alone fully describes the instrument.

@@ -26,7 +26,7 @@
 //! # What the books derive
 //!
 //! No event reports that an order has come to rest. `Books` infers this and the following from the matching
-//! rules (docs/internals/matching.md):
+//! rules (docs/reference/matching.md):
 //!
 //! - An order that could rest joins its level when it is accepted, and its fills are deducted there. A book
 //!   can therefore be crossed between the events of one command, even in continuous trading.

@@ -1,4 +1,4 @@
-//! Mirrors the matching rules (docs/internals/matching.md) whose results no event reports: where an order
+//! Mirrors the matching rules (docs/reference/matching.md) whose results no event reports: where an order
 //! rests, and which events a command must still produce.
 
 use exchange_messages::event::{CancelReason, Filled, Liquidity, OrderView};
@@ -68,7 +68,7 @@ pub(crate) fn displayed(view: &OrderView) -> Qty {
     if display == Qty(0) { leaves } else { display.min(leaves) }
 }
 
-/// Tracks which events the current command must still produce, according to docs/internals/matching.md,
+/// Tracks which events the current command must still produce, according to docs/reference/matching.md,
 /// sections 3 and 5.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingEvents {

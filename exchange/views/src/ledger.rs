@@ -1,5 +1,5 @@
 //! Account balances and positions, derived from the events. The arithmetic must match the engine's, and
-//! follows the rulebook (docs/internals/matching.md, section 7).
+//! follows the rulebook (docs/reference/matching.md, section 7).
 
 use crate::contracts::{Contracts, PositionKey};
 use crate::history::{AccountMovement, MovementKind};

@@ -1,6 +1,6 @@
 //! Tracks the price at which funds are reserved for each open market or stop buy, since rules version 6.
 //!
-//! No event carries this price, so this module repeats the engine's rule (docs/internals/matching.md). An
+//! No event carries this price, so this module repeats the engine's rule (docs/reference/matching.md). An
 //! order that waits for its trigger or for an auction reserves funds at its stop price or, if it has none, at
 //! the reference price. An order that matches immediately reserves nothing.
 

@@ -1,5 +1,5 @@
 //! Decides what an import must send, and predicts which rows the engine would reject. It follows the checks in
-//! docs/internals/ledger.md, sections 1 to 3, and does no I/O.
+//! docs/reference/ledger.md, sections 1 to 3, and does no I/O.
 
 use super::files::{AccountRow, Currencies, Files, Problems, TransferRow};
 use super::messages::{Check, KnownAccount, KnownTransfer};

@@ -66,7 +66,7 @@ pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<
 }
 
 /// The transfer `code` of credits that forward money for an account that has moved between clusters
-/// (docs/internals/ledger.md, section 7).
+/// (docs/reference/ledger.md, section 7).
 const FORWARDED_CODE: u16 = 1;
 
 /// The error codes that reject the credit itself, so retrying is pointless. Any other error is retried: the

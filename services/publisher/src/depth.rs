@@ -1,5 +1,5 @@
 //! The depth feed: trades and the best price levels of every book, in Lockstep's own format
-//! (docs/internals/feeds.md).
+//! (docs/reference/feeds.md).
 //!
 //! Messages carry absolute values instead of deltas, so a consumer that misses some recovers with the book's
 //! next change. Like the ITCH feed, this feed is a pure function of the events.

@@ -138,7 +138,7 @@ fn after_an_outage_only_the_steps_that_still_matter_are_due() {
     assert_eq!(due(at(monday, "12:00"), at(monday, "17:25")), closing[1..]);
 }
 
-/// The permitted changes of phase, as in docs/internals/matching.md.
+/// The permitted changes of phase, as in docs/reference/matching.md.
 fn is_permitted(from: Phase, to: Phase) -> bool {
     matches!(
         (from, to),

@@ -1,4 +1,4 @@
-//! The life of a bounded contract: its start, its end, and its removal (docs/internals/matching.md, section 17). Since
+//! The life of a bounded contract: its start, its end, and its removal (docs/reference/matching.md, section 17). Since
 //! rules version 10.
 //!
 //! To the matcher, a contract is an instrument with risk checks only, so it never takes the fast path. [`orders`] adds its

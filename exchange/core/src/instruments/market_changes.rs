@@ -1,4 +1,4 @@
-//! Changes to ticks, lots and fees while orders are resting, and delisting (docs/internals/matching.md,
+//! Changes to ticks, lots and fees while orders are resting, and delisting (docs/reference/matching.md,
 //! section 8). Since rules version 6.
 //!
 //! Open orders keep their prices, quantities, time priority and fees. Ladder keys are therefore in units of

@@ -1,5 +1,5 @@
 //! Stop-losses on limit orders, and trailing stops: their checks, and what happens when they trigger
-//! (docs/internals/matching.md, section 6). Since rules version 9.
+//! (docs/reference/matching.md, section 6). Since rules version 9.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};

@@ -6,7 +6,7 @@
 //!
 //! Each event for a session gets that session's next *report number*. The owning gateway commits delivery
 //! watermarks (`SessionMark`) that say which reports it has sent and which MsgSeqNums it has used. See
-//! docs/internals/matching.md, section 13.
+//! docs/reference/matching.md, section 13.
 
 pub(crate) mod disconnects;
 pub(crate) mod drop_copies;

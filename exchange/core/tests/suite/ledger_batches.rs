@@ -1,4 +1,4 @@
-//! Ledger batches (docs/internals/ledger.md, sections 8 and 9): examples, and properties that hold whatever the single operations do.
+//! Ledger batches (docs/reference/ledger.md, sections 8 and 9): examples, and properties that hold whatever the single operations do.
 
 use exchange::{Exchange, Limits};
 use exchange_messages::batch::*;

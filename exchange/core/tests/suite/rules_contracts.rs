@@ -1,4 +1,4 @@
-//! Bounded contracts: `docs/internals/matching.md`, section 17. The tests follow what has gone wrong at other venues.
+//! Bounded contracts: `docs/reference/matching.md`, section 17. The tests follow what has gone wrong at other venues.
 
 mod questions;
 mod scale;

@@ -1,4 +1,4 @@
-//! The rules of the ledger (docs/internals/ledger.md) by example.
+//! The rules of the ledger (docs/reference/ledger.md) by example.
 
 use exchange_messages::command::*;
 use exchange_messages::extension::{Extended, LedgerIdCheck};

@@ -1,5 +1,5 @@
 //! The encoding of ledger batches: many operations in one [`LedgerBatch`](crate::command::LedgerBatch) command.
-//! Since rules version 6; `docs/internals/ledger.md` specifies the semantics.
+//! Since rules version 6; `docs/reference/ledger.md` specifies the semantics.
 //!
 //! Each operation has its own idempotency key and response. Consecutive operations can be linked into a chain
 //! that executes atomically. [`Operations::read`] validates the whole batch up front, so iteration cannot

@@ -1,5 +1,5 @@
 //! Bounded contracts: instruments that anyone may sell first, and that end in a payment between zero and a cap. Since rules
-//! version 10; see `docs/internals/matching.md`, section 17.
+//! version 10; see `docs/reference/matching.md`, section 17.
 //!
 //! A contract is announced as an instrument with [risk checks](crate::terms::Checks::Risk), a [`Contract`] and a
 //! [description](Text::Description). Its orders have the usual events. Every amount that moves is in the events: a fill has a

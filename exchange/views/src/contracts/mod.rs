@@ -1,4 +1,4 @@
-//! Bounded contracts (docs/internals/matching.md, section 17). Every amount is read from the events.
+//! Bounded contracts (docs/reference/matching.md, section 17). Every amount is read from the events.
 //!
 //! This file has the table of contracts, `catalogue` their texts, and `positions` the accounts' positions and their history.
 

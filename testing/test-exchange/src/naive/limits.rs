@@ -1,4 +1,4 @@
-//! Limits that are raised while the exchange runs, under rules 4 (docs/internals/matching.md, §13).
+//! Limits that are raised while the exchange runs, under rules 4 (docs/reference/matching.md, §13).
 
 use super::Model;
 use exchange::Limits;

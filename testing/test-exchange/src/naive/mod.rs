@@ -1,4 +1,4 @@
-//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, after `docs/internals/matching.md`.
+//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, after `docs/reference/matching.md`.
 //! It shares only the types of `wire` with the engine. What follows from the open orders, such as withheld money, is computed
 //! each time and never stored.
 

@@ -1,4 +1,4 @@
-//! Customers cannot take each other's names or room (docs/internals/matching.md, section 16).
+//! Customers cannot take each other's names or room (docs/reference/matching.md, section 16).
 
 use super::keys::{WEB, for_key};
 use super::{Books, Op, forwarded, hold, open};

@@ -1,4 +1,4 @@
-//! Customers that operators create, instruments with a base asset, and markets that change (docs/internals/matching.md, sections 7 and 8).
+//! Customers that operators create, instruments with a base asset, and markets that change (docs/reference/matching.md, sections 7 and 8).
 
 use super::{Books, USD, bounds, end, hold, open, pay, split};
 use exchange::{Exchange, Limits};

@@ -1,4 +1,4 @@
-//! The ledger, after `docs/internals/ledger.md`. Section numbers are those of that page. This file has its state, accounts and room.
+//! The ledger, after `docs/reference/ledger.md`. Section numbers are those of that page. This file has its state, accounts and room.
 
 mod clusters;
 mod managing;

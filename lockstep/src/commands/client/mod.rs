@@ -20,8 +20,7 @@ use std::time::Duration;
 /// Which session is used, and how it reaches the exchange.
 #[derive(clap::Args)]
 struct SessionArgs {
-    /// The CompID to log on with. Use a dedicated session, because this logon resets its FIX sequence
-    /// numbers.
+    /// The CompID to log on with. This logon ends the connection of the session's own client, if it has one.
     #[arg(long, global = true, value_name = "COMPID")]
     session: Option<String>,
     /// The cluster's configuration, for the gateways' addresses.

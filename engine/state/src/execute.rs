@@ -13,7 +13,7 @@ use wire::{ClusterCommand, ClusterCommandKind, Frame, Nanos, Position, Seq, prel
 /// Statistics about a finished replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Executed {
-    /// The number of commands.
+    /// How many commands were executed. A frame that holds several commands counts once for each.
     pub frames: u64,
     /// Time from the first read to the last executed frame.
     pub took: Nanos,

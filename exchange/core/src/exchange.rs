@@ -59,8 +59,8 @@ use wire::{
     AttachmentBuffer, Attachments, Chain, CommandBody, Epoch, EventBody, Nanos, Rules, Seq, SessionId,
 };
 
-/// The latest version of the rulebook (docs/reference/matching.md) that this build knows. It executes all
-/// older ones too.
+/// The latest rules version (docs/reference/rules-versions.md) that this build knows. It executes all older
+/// ones too.
 pub const RULES: Rules = exchange_schema::KNOWN_RULES;
 
 /// The whole state of the exchange: a pure function of its [`Limits`] at the start and the executed commands.

@@ -1,5 +1,5 @@
-//! The deterministic exchange: sessions, instruments, order books and matching, on top of a ledger. The rulebook is
-//! docs/reference/matching.md.
+//! The deterministic exchange: sessions, instruments, order books and matching, on top of a ledger.
+//! docs/reference/matching.md specifies its behaviour.
 //!
 //! The [`Exchange`] is an [`app::Machine`], so a [`Replica`] applies the frames of the log to it. `executor`
 //! decodes each frame and calls [`Exchange::execute`].

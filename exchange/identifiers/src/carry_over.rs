@@ -36,8 +36,9 @@ impl<F: IdFile> CarryOver<F> {
         self.unread.is_empty()
     }
 
-    /// Reads about `ids` ids, and keeps those of `open_orders`. Returns the kept ids once there are
-    /// `table_ids` of them, or the file ends. Blocks on disk I/O.
+    /// Continues the pass: reads about `ids` more ids from the file, and collects those that belong to
+    /// `open_orders`. Returns them, sorted, once `table_ids` are collected or the file ends, and `None` while
+    /// there is nothing to hand over. Blocks on disk I/O.
     pub(crate) fn step(
         &mut self,
         ids: usize,

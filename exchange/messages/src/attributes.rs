@@ -264,7 +264,7 @@ impl OrderAttributes {
         })
     }
 
-    /// The attributes of an order after a replace that names `changes`. A new order is a change of no attributes.
+    /// Applies a replace's `changes` to these attributes. For a new order, call it on the empty set.
     #[must_use]
     pub fn changed_by(self, changes: Self) -> Self {
         let stays = |(attribute, _): &(&Attribute, i64)| {

@@ -120,7 +120,7 @@ records! {
         mark_price: Price,
         /// The result of closing it at `mark_price`.
         unrealized: Money,
-        /// The result of the quantity that was closed since the position was last empty.
+        /// Realized profit or loss since the position was last flat.
         realized: Money,
     }
 

@@ -253,7 +253,8 @@ impl Reporter {
         let of_files = self.parts.files.iter().map(|(folder, file)| (*folder, file.strings.clone()));
         of_files.collect::<Vec<_>>().save(to);
         self.record_builder.contracts.save(to);
-        // Release 0.6.0 rejects trailing bytes, but cannot be started once this is set.
+        // Write the flag only when it is set, because release 0.6.0 rejects a checkpoint with trailing
+        // bytes. It is set under rules version 11, after which a rollback to 0.6.0 is impossible anyway.
         if self.parts.contracts_share_a_folder {
             true.save(to);
         }

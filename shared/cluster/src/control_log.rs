@@ -270,8 +270,9 @@ impl ControlState {
         if let Some(reserved) = self.reservation.as_ref().filter(|reserved| epoch <= reserved.epoch) {
             let is_named = (reserved.epoch, reserved.sequencer, reserved.nonce) == (epoch, sequencer, nonce);
             if is_named && cold_start_voters.is_empty() {
-                // The holder may have started already, so the epoch keeps the voters of its reservation. A
-                // change of voters that was recorded since then waits for the epoch after it.
+                // The standby sequencer that holds the reservation may already be leading this epoch, with
+                // the voters that the reservation named. Grant exactly those. A change of voters that was
+                // recorded after the reservation takes effect in the next epoch.
                 (self.grant, self.recovery) = (self.reservation.take(), None);
                 self.operators.clear_promotion(sequencer);
                 return true;

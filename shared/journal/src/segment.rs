@@ -167,8 +167,9 @@ impl RecordIndex {
         self.count
     }
 
-    /// Offset of the record that covers the `nth` number, from 0; with `nth` equal to the count, offset of the
-    /// first free byte. `segment` ends with the last written record.
+    /// Returns the byte offset of the record that contains the segment's `nth` sequence number, counted
+    /// from 0. If `nth == self.count()`, returns the end of the written data. `segment` must end with the last
+    /// written record.
     #[inline]
     pub(crate) fn offset(&self, segment: &[u8], nth: u64) -> Option<usize> {
         if nth > self.count {

@@ -220,7 +220,7 @@ pub struct ContractPosition {
     pub loan: i128,
     /// The sum of price × quantity at which the open quantity was entered, with the sign of `size`.
     pub cost: i128,
-    /// The result of the quantity that was closed since the position was last empty, without fees.
+    /// Realized profit or loss since the position was last flat, without fees.
     pub realized: Money,
 }
 

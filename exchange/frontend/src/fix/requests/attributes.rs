@@ -1,4 +1,5 @@
-//! Parses an order's [optional attributes](exchange_messages::attributes), and marks what a replace leaves unnamed.
+//! Parses an order's [optional attributes](exchange_messages::attributes). For a replace request, also flags
+//! the terms whose tags are absent, so that the engine can tell "unchanged" from a default value.
 
 use super::OrderProblem;
 use super::order::{NumberError, NumberField, NumberReader, STOP_PRICE};

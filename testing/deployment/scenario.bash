@@ -52,7 +52,8 @@ wait_until() {
     done
 }
 
-# guide_blocks GUIDE HEADING: prints the shell blocks between this heading and the next, each followed by a zero byte.
+# guide_blocks GUIDE HEADING: prints the shell blocks between this heading and the next, each followed by a zero byte. GUIDE is a
+# path from docs/guides.
 guide_blocks() {
     awk -v heading="$2" '
         /^##+ / { title = $0; sub(/^#+ /, "", title); inside = title == heading }

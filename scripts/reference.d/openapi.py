@@ -18,6 +18,15 @@ START_SECONDS = 120
 SECRETS = 'provider_key = "none"\nwebhook_secrets = ["none"]\nwallet_token = "none"\ncallers = { shop = "0123456789abcdef0123456789abcdef" }\n'
 # Below the ports that the kernel and the tests hand out.
 PORTS = itertools.count(7100)
+# The administration API has no tags, so its endpoints are grouped by the first part of their paths. Any other is a general one.
+ADMIN_SUBJECTS = {
+    "Assets and instruments": ["assets", "instruments"],
+    "Contracts and their results": ["contracts"],
+    "Customers and members": ["accounts", "customers", "keys", "limits", "participants", "sessions"],
+    "Money and holds": ["debts", "holds", "movements", "trialBalance"],
+    "Orders and trades": ["orders", "trades"],
+    "Approvals and the audit trail": ["approvals", "audit", "instructions"],
+}
 
 
 def free_address():
@@ -116,6 +125,13 @@ def operation_section(title, operation, resolve):
     return text + table(["status", "body", "meaning"], rows) + (f"[Errors](errors.md): {errors}\n\n" if errors else "")
 
 
+def subject(path: str, operation: dict) -> str:
+    if "tags" in operation:
+        return operation["tags"][0].capitalize()
+    first = path.removeprefix("/admin/v1/").partition("/")[0]
+    return next((name for name, parts in ADMIN_SUBJECTS.items() if first in parts), "General")
+
+
 def page(title, document, guides):
     def resolve(part):
         if "$ref" not in part:
@@ -128,7 +144,7 @@ def page(title, document, guides):
         for method, operation in methods.items():
             if method != "parameters":
                 section = operation_section(f"{method.upper()} {path}", operation, resolve)
-                groups.setdefault(operation.get("tags", ["endpoints"])[0].capitalize(), []).append(section)
+                groups.setdefault(subject(path, operation), []).append(section)
     for name, methods in document.get("webhooks", {}).items():
         groups.setdefault("Webhooks", []).append(operation_section(name, methods["post"], resolve))
     groups["Schemas"] = [schema_section(name, schema) for name, schema in sorted(document["components"]["schemas"].items())]

@@ -27,6 +27,7 @@ jobs:
           node-version: 26
       - run: apt-get update && apt-get install -y python3-pip
       - run: rustup component add llvm-tools
+      - run: cargo install --locked mdbook@0.5.2
       - name: Build with profile-guided optimization, and package the result
         run: |
           export LOCKSTEP_COMMIT=${GITHUB_SHA:0:8}

@@ -1,6 +1,7 @@
 //! `lockstep journal` and `lockstep books show`, and the days that commands take in the books' time zone.
 
 use super::state_at_loggers;
+use exchange_config::ExchangeConfiguration as _;
 use exchange_control::books::{When, Zone, zone_of};
 use exchange_control::period_report::iso;
 use exchange_control::spreadsheet;

@@ -744,6 +744,7 @@ fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_
     assert_eq!(has(&snapshot(&books)), [true, false, false]);
 }
 
+mod closing;
 mod compact_events;
 mod customers;
 mod keys;

@@ -251,11 +251,10 @@ impl Accounts {
     fn set_metadata(&mut self, account: AccountId, new: Option<Vec<u8>>) {
         let Some(owner) = self.owner_of(account) else { return };
         if let Some(old) = self.metadata.remove(&account) {
-            metadata::hashes(&old)
-                .for_each(|hash| _ = self.by_metadata.remove(&(owner, hash as u64, account)));
+            metadata::hashes(&old).for_each(|hash| _ = self.by_metadata.remove(&(owner, hash, account)));
         }
         if let Some(new) = new {
-            self.by_metadata.extend(metadata::hashes(&new).map(|hash| (owner, hash as u64, account)));
+            self.by_metadata.extend(metadata::hashes(&new).map(|hash| (owner, hash, account)));
             self.metadata.insert(account, new);
         }
     }
@@ -268,7 +267,7 @@ impl Accounts {
         entry: &MetadataEntry,
         before: u64,
     ) -> impl Iterator<Item = (u64, AccountId)> {
-        let (hash, before) = (entry.hash() as u64, AccountId(u32::try_from(before).unwrap_or(u32::MAX)));
+        let (hash, before) = (entry.hash(), AccountId(u32::try_from(before).unwrap_or(u32::MAX)));
         let candidates = self.by_metadata.range((owner, hash, AccountId(0))..(owner, hash, before)).rev();
         candidates
             .map(|&(.., account)| (account.0.into(), account))

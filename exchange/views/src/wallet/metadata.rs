@@ -7,16 +7,16 @@
 //! A posting is entered only for the participant that sent its request, because nobody else may read its metadata. The
 //! index has hashes, so a search confirms each match.
 
-use super::references::ReferenceSearch;
+use super::references::{ReferenceSearch, key};
 use super::{IdKind, Posting, Wallet};
 use crate::history::LogView;
 use exchange_messages::{AttachmentKind, ClOrdId, ParticipantId};
 use std::collections::BTreeMap;
-use twox_hash::XxHash3_128;
+use twox_hash::XxHash3_64;
 use wire::{Attachments, Outbound};
 
 /// Stands for all entries of a hold that is older than the index. Its end is a candidate in every search.
-const ANY_ENTRY: u128 = 0;
+const ANY_ENTRY: u64 = 0;
 
 /// One key of some metadata, with its value.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ fn entries(metadata: &[u8]) -> impl Iterator<Item = MetadataEntry> {
 }
 
 /// The hash of each entry of some metadata.
-pub(super) fn hashes(metadata: &[u8]) -> impl Iterator<Item = u128> {
+pub(super) fn hashes(metadata: &[u8]) -> impl Iterator<Item = u64> {
     entries(metadata).map(|entry| entry.hash())
 }
 
@@ -44,8 +44,8 @@ impl MetadataEntry {
         entries(metadata).any(|entry| entry.key == self.key && entry.value == self.value)
     }
 
-    pub(super) fn hash(&self) -> u128 {
-        XxHash3_128::oneshot_with_seed(self.key.len() as u64, [&*self.key, &self.value].concat().as_bytes())
+    pub(super) fn hash(&self) -> u64 {
+        XxHash3_64::oneshot_with_seed(self.key.len() as u64, [&*self.key, &self.value].concat().as_bytes())
     }
 }
 
@@ -55,9 +55,9 @@ pub(crate) struct MetadataIndex {
     /// The position after which postings are entered.
     since: Option<Outbound>,
     /// The hashes of open holds that have metadata, which the hold's end inherits.
-    holds: BTreeMap<(ParticipantId, ClOrdId), Vec<u128>>,
+    holds: BTreeMap<(ParticipantId, ClOrdId), Vec<u64>>,
     /// The hashes of the current request, until its first posting in the sender's own accounts is entered.
-    pending: Vec<u128>,
+    pending: Vec<u64>,
 }
 
 impl persist::Persist for MetadataIndex {
@@ -107,21 +107,15 @@ impl Wallet {
             return;
         }
         for hash in self.metadata.pending.drain(..) {
-            self.references.insert_key(
-                owner,
-                IdKind::Metadata,
-                super::references::key(hash.to_le_bytes()),
-                number,
-            );
+            self.references.insert_key(owner, IdKind::Metadata, key(&hash.to_le_bytes()), number);
         }
     }
 
     /// Starts a search by metadata. Returns `None` if there is no index, in which case the caller must scan the log.
     pub fn search_metadata(&self, owner: ParticipantId, entry: &MetadataEntry) -> Option<MetadataSearch> {
         let since = self.metadata.since.filter(|_| !self.references.is_incomplete())?;
-        let search = |hash: u128| {
-            self.references.search_key(owner, IdKind::Metadata, super::references::key(hash.to_le_bytes()))
-        };
+        let search =
+            |hash: u64| self.references.search_key(owner, IdKind::Metadata, key(&hash.to_le_bytes()));
         Some(MetadataSearch { since, index: ReferenceSearch(vec![search(entry.hash()), search(ANY_ENTRY)]) })
     }
 }

@@ -14,8 +14,8 @@ use wire::{Nanos, Outbound};
 /// Entries of the index that are read for one page.
 const MAX_POSITIONS: usize = 2_048;
 
-/// The key of a reference in the index.
-pub(super) fn key(reference: [u8; 16]) -> [u8; 20] {
+/// The key of a reference or a hash in the index.
+pub(super) fn key(reference: &[u8]) -> [u8; 20] {
     std::array::from_fn(|at| reference.get(at).copied().unwrap_or(0))
 }
 
@@ -24,7 +24,7 @@ impl Wallet {
     pub(super) fn index_reference(&mut self, owner: ParticipantId, number: u64, posting: &Posting) {
         let entry = (owner, posting.event, posting.reference);
         if posting.reference != [0; 16] && std::mem::replace(&mut self.last_reference, entry) != entry {
-            self.references.insert_key(owner, IdKind::Reference, key(posting.reference), number);
+            self.references.insert_key(owner, IdKind::Reference, key(&posting.reference), number);
         }
     }
 
@@ -33,7 +33,7 @@ impl Wallet {
     pub fn search_reference(&self, owner: ParticipantId, reference: [u8; 16]) -> Option<ReferenceSearch> {
         let is_indexed = reference != [0; 16] && !self.references.is_incomplete();
         is_indexed.then(|| {
-            ReferenceSearch(vec![self.references.search_key(owner, IdKind::Reference, key(reference))])
+            ReferenceSearch(vec![self.references.search_key(owner, IdKind::Reference, key(&reference))])
         })
     }
 }

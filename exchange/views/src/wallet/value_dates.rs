@@ -94,7 +94,7 @@ impl ValueDates {
         if posting.nth == 0 || change == 0 {
             return;
         }
-        // Most balances have a single run, so do not allocate for four.
+        // Most balances have one run, and the first `push` on an empty `Vec` would reserve four.
         let runs =
             self.runs.entry((posting.account, posting.currency)).or_insert_with(|| Vec::with_capacity(1));
         let follows_dated = runs.last().filter(|run| run.numbers[1] + 1 == posting.previous);

@@ -283,3 +283,59 @@ fn ids_of_any_length_and_script_are_in_the_tables_after_a_checkpoint_and_thousan
     let rest = &history.events[saved_at..saved_at + 3];
     assert_eq!(state_after(&mut restored, rest), state_after(&mut running, rest));
 }
+
+#[test]
+fn the_journal_says_which_date_counts_and_names_accounts_without_money() {
+    use exchange_messages::command::{CloseBooks, SetLedgerRights};
+    const NAME: &str = "an account whose name is long";
+    let Some(python) = python() else { return };
+    let (mut history, _) = history_with_open_holds();
+    let (act, day) = (OperatorAction::default(), |day: u64| Nanos(day * 86_400 * Nanos::SECOND.0));
+    activate(&mut history, 11);
+    let rights = batch::LedgerRights { bits: batch::LedgerRights::VALUE_DATES };
+    let grant =
+        SetLedgerRights { participant: exchange_messages::ParticipantId(1), rights, reserved: [0; 3], act };
+    history.execute_with(CommandKind::SetLedgerRights as u8, grant.as_bytes(), wire::Attachments::NONE);
+    let (name, mut string) =
+        (exchange_messages::AccountName::key_of(NAME.as_bytes()).unwrap(), AttachmentBuffer::default());
+    assert!(string.add_string(NAME.as_bytes()));
+    send(&mut history, Action::Open(&batch::Open { name, id: cl_ord_id("o") }), &string);
+    let into = TransferMoney { credit: name, ..transfer(ALICE, "in", "1", "3", 100) };
+    send_as_operation(
+        &mut history,
+        Command::TransferMoney(&into),
+        &AttachmentBuffer::of(&ValueDate { at: day(2) }),
+    );
+    history.execute([TransferMoney { debit: name, ..transfer(ALICE, "out", "3", "1", 100) }.into()]);
+    history.execute_with(
+        CommandKind::CloseBooks as u8,
+        CloseBooks { before: day(3), act }.as_bytes(),
+        wire::Attachments::NONE,
+    );
+    history.execute([resolve(ALICE, "p", "new", HoldAction::Post, 0).into()]);
+    history.pause();
+    let directory = tempfile::tempdir().unwrap();
+    write(&history.and_draw(1, 1, 0), directory.path());
+
+    let journal = query("journal").trim_end().trim_end_matches(';');
+    let queries = [
+        query("tables").split("CREATE VIEW").next().unwrap().to_owned(),
+        "CREATE VIEW transfers AS FROM files('transfers/*/*.parquet')".to_owned(),
+        "SET VARIABLE start = to_timestamp(0); SET VARIABLE before = to_timestamp(4000000000)".to_owned(),
+        format!(
+            "SELECT transaction_id, account, counts_by, least(epoch(counts_at) // 86400, 9)::INTEGER FROM ({journal}) WHERE transaction_id NOT NULL"
+        ),
+    ];
+    let rows = columns(&ask(&python, directory.path(), &queries)[3], &[0, 1, 2, 3]);
+    assert_eq!(
+        rows.iter().map(|row| row.join(", ")).collect::<Vec<_>>(),
+        [
+            "in, 1, value_date, 2".to_owned(),
+            format!("in, {NAME}, value_date, 2"),
+            "new, 1, start of open period, 3".to_owned(),
+            "new, 3, start of open period, 3".to_owned(),
+            format!("out, {NAME}, log_time, 9"),
+            "out, 1, log_time, 9".to_owned(),
+        ]
+    );
+}

@@ -2,8 +2,8 @@
 
 use super::Admin;
 use super::actions::{Action, Context, invalid, requests};
+use super::contracts::time;
 use super::reads::answers;
-use crate::api::fields::Fields;
 use crate::api::{Problem, json};
 use crate::json::millis;
 use axum::extract::State;
@@ -46,15 +46,11 @@ requests! {
     }
 }
 
-fn instant(name: &'static str, text: String, context: &Context<'_>) -> Result<Nanos, Problem> {
-    Fields::required(name, Fields::of_query(None)?.with(name, text)?.time(name, &context.state.books)?)
-}
-
 impl Action for CloseBooks {
     const PATH: &str = "/admin/v1/books/close";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let before = instant("before", self.before, context)?;
+        let before = time("before", &self.before.into(), context)?;
         Ok(AdminCommand::of(&command::CloseBooks { before, act: context.attribution }))
     }
 }
@@ -63,7 +59,7 @@ impl Action for ReopenBooks {
     const PATH: &str = "/admin/v1/books/reopen";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let from = instant("start", self.start, context)?;
+        let from = time("start", &self.start.into(), context)?;
         Ok(AdminCommand::of(&command::ReopenBooks { from, act: context.attribution }))
     }
 }

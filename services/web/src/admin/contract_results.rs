@@ -146,7 +146,7 @@ impl Action for EndContract {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let subject = self.subject(context)?;
-        let at = self.expiry_time.as_ref().map(|at| time(EXPIRY_TIME, at)).transpose()?;
+        let at = self.expiry_time.as_ref().map(|at| time(EXPIRY_TIME, at, context)).transpose()?;
         // The engine ends trading at once if the time has passed, and a mistyped year must not do that.
         if at.is_some_and(|at| at <= context.admin.app.clock.now()) {
             return Err(invalid(

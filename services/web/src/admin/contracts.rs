@@ -84,11 +84,11 @@ macro_rules! listing {
                     tick: price("tick", &self.tick, &units)?,
                     lot: quantity("lot", lot, &units)?,
                     cap: price("cap", &self.cap, &units)?,
-                    expiry: time(EXPIRY_TIME, &self.expiry_time)?,
+                    expiry: time(EXPIRY_TIME, &self.expiry_time, context)?,
                     act: context.attribution,
                 };
                 let question = Question {
-                    start: self.start_time.as_ref().map(|start| time("startTime", start)).transpose()?,
+                    start: self.start_time.as_ref().map(|start| time("startTime", start, context)).transpose()?,
                     wait: self.wait_seconds.map(|seconds| Nanos(u64::from(seconds) * Nanos::SECOND.0)).or(question.wait),
                     position_limit: self.position_limit.as_ref().map(|limit| quantity("positionLimit", limit, &units)).transpose()?,
                     ..question
@@ -151,9 +151,9 @@ impl From<Invalid> for Problem {
     }
 }
 
-pub(super) fn time(field: &'static str, given: &Value) -> Result<Nanos, Problem> {
+pub(super) fn time(field: &'static str, given: &Value, context: &Context<'_>) -> Result<Nanos, Problem> {
     let text = given.as_str().map_or_else(|| given.to_string(), str::to_owned);
-    Fields::required(field, Fields::default().with(field, text)?.time(field)?)
+    Fields::required(field, Fields::default().with(field, text)?.time(field, &context.state.books)?)
 }
 
 /// Names the item of a list in its error.

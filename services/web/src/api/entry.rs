@@ -175,7 +175,7 @@ pub(super) fn read(
         OrderType::Limit => TimeInForce::Day,
     };
     let time_in_force = fields.word("timeInForce", TimeInForce::NAMES)?.unwrap_or(usual);
-    let expire = read_expiry(&mut fields, time_in_force)?;
+    let expire = read_expiry(&mut fields, time_in_force, state)?;
     let self_trade = fields.word("selfTradePrevention", SelfTradePrevention::NAMES)?;
     let Decimals { price: digits, qty: qty_digits } = Decimals::of(&instrument.terms);
     let (price, stop_price) = (fields.price("price", digits)?, fields.price("stopPrice", digits)?);
@@ -237,9 +237,13 @@ pub(super) fn read(
 }
 
 /// The expiry of an order; 0 unless it is good till date.
-fn read_expiry(fields: &mut Fields, time_in_force: TimeInForce) -> Result<Nanos, Problem> {
+fn read_expiry(
+    fields: &mut Fields,
+    time_in_force: TimeInForce,
+    state: &ExchangeState,
+) -> Result<Nanos, Problem> {
     const NAME: &str = "expireTime";
-    match (fields.time(NAME)?, time_in_force == TimeInForce::GoodTillDate) {
+    match (fields.time(NAME, &state.books)?, time_in_force == TimeInForce::GoodTillDate) {
         // Truncate to milliseconds, the precision of FIX, so that a retry compares equal to the order that
         // the engine accepted.
         (Some(time), true) => Ok(Nanos(time.0 - time.0 % Nanos::MILLI.0)),

@@ -35,9 +35,13 @@ impl Books {
 
     /// Imports the accounts and these transfers. Returns whether that succeeded, and all that it printed.
     fn import(&self, rows: &str) -> (bool, String) {
+        self.import_file(&format!("{HEADER}{rows}"))
+    }
+
+    fn import_file(&self, transfers: &str) -> (bool, String) {
         let (directory, client) = (self.cluster.directory.path(), &self.keys[0].client);
         std::fs::write(directory.join("accounts.csv"), ACCOUNTS).unwrap();
-        std::fs::write(directory.join("transfers.csv"), format!("{HEADER}{rows}")).unwrap();
+        std::fs::write(directory.join("transfers.csv"), transfers).unwrap();
         let output = Command::new(lockstep())
             .current_dir(directory)
             .args(["import", "--accounts", "accounts.csv", "--transfers", "transfers.csv"])
@@ -202,6 +206,24 @@ fn the_dates_outlast_a_restart_and_lost_files(books: &mut Books) {
     assert_eq!(books.ann(END_OF_MARCH), 64);
 }
 
+fn legs_reversals_and_the_closing_are_checked_before_anything_is_sent(books: &Books) {
+    books.console("books close --before 2025-05-01 --by anna --why april --yes");
+    let header = "transaction_id,value_date,from_account,to_account,amount,currency,hold,reverses\n";
+    let rows = "closed,2025-04-30,equity,users:ann,1,USD,,\nhalf,2025-05-01,users:ann,equity,50,USD,,february\n\
+        early,2025-05-02,users:ann,equity,1,USD,,later\nlater,2025-05-03,equity,users:ann,1,USD,,\n\
+        held,2025-05-04,users:ann,equity,999,USD,yes,\nlost,2025-05-05,users:ann,equity,1,USD,,nothing\n";
+    let (is_done, said) = books.import_file(&format!("{header}{rows}"));
+    for cause in [
+        "line 2: the books are closed",
+        "line 3: it does not move back exactly what \"february\"",
+        "line 4: it comes before \"later\"",
+        "line 6: the id \"held\" was used by a different request",
+        "line 7: it reverses \"nothing\", which is no completed transfer",
+    ] {
+        assert!(!is_done && said.contains(cause), "{cause}: {said}");
+    }
+}
+
 #[test]
 fn imported_history_has_its_dates_in_every_answer() {
     let plan = LocalPlan { sequencers: 1, engines: 1, loggers: 1, supervisors: 1, ..LocalPlan::default() };
@@ -212,5 +234,6 @@ fn imported_history_has_its_dates_in_every_answer() {
     only_a_named_sender_changes_a_closed_month(&books);
     the_history_and_the_statement_agree(&books);
     the_dates_outlast_a_restart_and_lost_files(&mut books);
+    legs_reversals_and_the_closing_are_checked_before_anything_is_sent(&books);
     books.cluster.stop();
 }

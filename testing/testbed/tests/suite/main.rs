@@ -88,6 +88,7 @@ mod wallet;
 mod wallet_bulk;
 mod wallet_history;
 mod wallet_links;
+mod wallet_metadata;
 mod wallet_reads;
 mod wallet_writes;
 mod web;

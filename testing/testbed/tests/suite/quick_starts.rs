@@ -12,13 +12,14 @@ use test_support::ports::free_address;
 use test_support::skip::{has, needs};
 use test_support::wait;
 
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 9] = [
     "docs/start/trade.md",
     "docs/start/move-money.md",
     "docs/start/predict.md",
     "docs/start/take-a-payment.md",
     "docs/guides/administration.md",
     "docs/guides/election.md",
+    "docs/guides/import.md",
     "docs/guides/bot.md",
     "docs/guides/fix-client.md",
 ];
@@ -45,7 +46,7 @@ fn run_beside_cluster(script: &str) -> String {
 
 fn run_in(directory: &tempfile::TempDir, script: &str) -> String {
     let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap_or_default();
-    for folder in ["docs", "examples"] {
+    for folder in ["docs", "examples"].into_iter().filter(|name| !directory.path().join(name).exists()) {
         std::os::unix::fs::symlink(repository().join(folder), directory.path().join(folder)).unwrap();
     }
     let mut up = Command::new(support::lockstep());
@@ -68,19 +69,17 @@ fn run_in(directory: &tempfile::TempDir, script: &str) -> String {
 }
 
 fn follow(name: &str) {
-    let blocks = Page::read(name).blocks;
-    let of_language = |language: &'static str| {
-        blocks.iter().filter(move |block| block.language == language).map(|block| block.text.as_str())
-    };
     // That one is for the first terminal.
-    let script: String = of_language("sh").filter(|text| *text != "lockstep up\n").collect();
+    let script: String = blocks_of(name, "sh").into_iter().filter(|text| text != "lockstep up\n").collect();
     // Other tests run at the same time, so the ports are not the usual ones, and answers take longer.
     let script = script
         .replace("127.0.0.1:8095", &free_address().to_string())
         .replace("127.0.0.1:8096", &free_address().to_string())
         .replace("--seconds 2 ", "--seconds 8 ");
-    let printed = run_beside_cluster(&script);
+    assert_prints_samples(name, &run_beside_cluster(&script));
+}
 
+fn assert_prints_samples(name: &str, printed: &str) {
     // Ids and dates differ from the samples, amounts do not.
     let shape = |line: &str| {
         let is_amount = |word: &str| word.contains('.') && !word.contains(':');
@@ -90,7 +89,8 @@ fn follow(name: &str) {
         words.collect::<Vec<_>>()
     };
     let real: BTreeSet<_> = printed.lines().map(shape).collect();
-    let samples: Vec<_> = of_language("text").flat_map(str::lines).collect();
+    let blocks = blocks_of(name, "text");
+    let samples: Vec<_> = blocks.iter().flat_map(|block| block.lines()).collect();
     assert!(!samples.is_empty(), "{name} shows no output");
     for line in samples {
         assert!(real.contains(&shape(line)), "{name}: nothing prints {line:?}:\n{printed}");
@@ -117,6 +117,19 @@ fn follow_ledger_recipes() {
         |text: &str| text.split("\n=> ").skip(1).map(|rest| rest[..3].to_owned()).collect::<Vec<_>>();
     let printed = run_beside_cluster(&script);
     assert_eq!(statuses(&printed), statuses(&steps), "{printed}");
+}
+
+/// The guide stops the cluster for its restore.
+fn follow_closing() {
+    let (page, directory) = ("docs/guides/closing.md", tempfile::tempdir().unwrap());
+    let script = blocks_of(page, "sh").concat();
+    let (before, rest) = script.split_once("lockstep restore ").unwrap();
+    let (options, after) = rest.split_once("\nlockstep up\n").unwrap();
+    let printed = run_in(&directory, before);
+    let mut restore = Command::new(support::lockstep());
+    let restored = restore.arg("restore").args(options.split(' ')).current_dir(&directory).output().unwrap();
+    assert!(restored.status.success(), "{restored:?}");
+    assert_prints_samples(page, &(printed + &*run_in(&directory, after)));
 }
 
 fn follow_market_data() {
@@ -179,6 +192,7 @@ fn each_quick_start_works_from_an_empty_folder() {
     if has_tools() {
         PAGES.into_iter().for_each(follow);
         follow_ledger_recipes();
+        follow_closing();
         follow_market_data();
         the_first_screen_fits_a_small_terminal();
     }

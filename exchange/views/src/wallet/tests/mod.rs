@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 mod damage;
+mod metadata;
 mod released;
 mod restarts;
 mod retention;
@@ -48,6 +49,8 @@ struct Story {
     /// The next event has the same command as the last one.
     is_same_command: bool,
     commands: u64,
+    /// The attachments of the next event.
+    attached: wire::AttachmentBuffer,
 }
 
 impl Story {
@@ -63,8 +66,10 @@ impl Story {
         };
         let mut buffer = [0; MAX_FRAME_LEN];
         let length = write(&mut buffer, metadata, body);
-        set_publisher(&mut buffer[..length], PublishingEngine::default());
-        let event = Event::read(&buffer[..length]).unwrap();
+        let mut bytes = buffer[..length].to_vec();
+        wire::frame::attach(&mut bytes, std::mem::take(&mut self.attached).get());
+        set_publisher(&mut bytes, PublishingEngine::default());
+        let event = Event::read(&bytes).unwrap();
         self.log.push(event.bytes().to_vec());
         self.wallet.apply(&event, &Ledger::default(), &mut self.history);
         if self.history.is_due() && self.events.is_multiple_of(3) {

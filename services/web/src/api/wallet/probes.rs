@@ -16,9 +16,9 @@ use wire::{Event, Outbound, SessionId};
 #[derive(Clone, Debug)]
 pub(super) struct Probe {
     pub(super) sent: Instant,
-    /// The number of its event.
+    /// The number of the event with which the engine answered the probe.
     pub(super) event: Outbound,
-    /// Whether this node has applied that very event.
+    /// Whether this node has applied the probe's own event, and not merely one with its number.
     pub(super) is_applied: Arc<AtomicBool>,
 }
 

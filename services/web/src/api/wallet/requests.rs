@@ -128,7 +128,7 @@ impl Details {
         entries: Option<BTreeMap<String, String>>,
         date: Option<schemas::ValueDate>,
     ) -> Result<Self, Problem> {
-        let value_date = date.map(|date| instant("value_date", date.0, books)).transpose()?;
+        let value_date = date.map(|date| instant("value_date", date.when, books)).transpose()?;
         // The engine checks this only from rules version 11 on.
         if value_date >= Some(ValueDate::LIMIT) {
             return Err(problems::with_detail(RejectReason::OutOfRange, Some(RefusalDetail::DateTooLate))

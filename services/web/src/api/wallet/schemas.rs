@@ -24,11 +24,14 @@ impl Field for OwnId {
 
 /// A value date.
 #[derive(Serialize)]
-pub(super) struct ValueDate(#[serde(skip)] pub(super) exchange_control::books::When);
+pub(super) struct ValueDate {
+    #[serde(skip)]
+    pub(super) when: exchange_control::books::When,
+}
 
 impl Field for ValueDate {
     fn read(fields: &mut Fields, name: &'static str) -> Result<Option<Self>, Problem> {
-        Ok(fields.when(name)?.map(Self))
+        Ok(fields.when(name)?.map(|when| Self { when }))
     }
 }
 

@@ -23,7 +23,7 @@ ADMIN_SUBJECTS = {
     "Assets and instruments": ["assets", "instruments"],
     "Contracts and their results": ["contracts"],
     "Customers and members": ["accounts", "customers", "keys", "limits", "participants", "sessions"],
-    "Money and holds": ["debts", "holds", "movements", "trialBalance"],
+    "Money and holds": ["books", "debts", "holds", "movements", "trialBalance"],
     "Orders and trades": ["orders", "trades"],
     "Approvals and the audit trail": ["approvals", "audit", "instructions"],
 }

@@ -197,13 +197,13 @@ class AsyncCalls(AsyncTransport):
         """Gives the server's time."""
         return cast("ServerTime", await self._call("getTime", "GET", "/v1/time"))
 
-    async def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
+    async def list_wallet_accounts(self, *, prefix: str | None = None, metadata_key: str | None = None, metadata_value: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
         """Lists the accounts of this key's owner."""
-        return cast("WalletAccounts", await self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
+        return cast("WalletAccounts", await self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "metadata_key": metadata_key, "metadata_value": metadata_value, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}))
 
-    def iter_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[WalletAccount]:
+    def iter_wallet_accounts(self, *, prefix: str | None = None, metadata_key: str | None = None, metadata_value: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[WalletAccount]:
         """Yields the records of all pages of `list_wallet_accounts`. `limit` is the size of a page."""
-        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}, "accounts")
+        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "metadata_key": metadata_key, "metadata_value": metadata_value, "limit": limit, "before": before, "at": at, "seq": seq, "basis": basis, "min_seq": min_seq, "consistent": consistent}, "accounts")
 
     async def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
         """Opens an account."""
@@ -269,13 +269,13 @@ class AsyncCalls(AsyncTransport):
         """Looks up many ids and accounts before an import. It changes nothing, but needs the scope `transfer`."""
         return cast("ImportCheck", await self._call("checkImport", "POST", "/v1/wallet/import_check", {"min_seq": min_seq, "consistent": consistent}, body=body))
 
-    async def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
+    async def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, metadata_key: str | None = None, metadata_value: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
-        return cast("Postings", await self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
+        return cast("Postings", await self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "metadata_key": metadata_key, "metadata_value": metadata_value, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
 
-    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> AsyncIterator[PostingView]:
+    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, accounts: str | None = None, code: int | None = None, reference: str | None = None, metadata_key: str | None = None, metadata_value: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> AsyncIterator[PostingView]:
         """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
-        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
+        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "accounts": accounts, "code": code, "reference": reference, "metadata_key": metadata_key, "metadata_value": metadata_value, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
 
     async def get_wallet_sums(self, *, prefix: str | None = None, at: Time | None = None, seq: int | str | None = None, basis: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletSums:
         """Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's."""

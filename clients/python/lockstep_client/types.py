@@ -37,6 +37,7 @@ AccountChangeType: TypeAlias = 'Literal["opened", "status", "limits", "metadata"
 class Annotations(TypedDict):
     """A request's metadata, value date and links to reversals."""
 
+    counts_at: NotRequired[int | None]  #: Present if the books were closed at `value_date`: the start of the open period, at which the money counts.
     metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, visible only to the participant that sent the request.
     reversed_by: NotRequired[str | None]  #: Id of the transfer that has reversed this one.
     reverses: NotRequired[str | None]  #: Id of the transfer that this one reverses.
@@ -290,7 +291,7 @@ class ClosedPositions(TypedDict):
     positions: list[ClosedPosition]  #: The newest first.
 
 
-Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "orderTooOld", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
+Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "orderTooOld", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "booksClosed", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 
 
 class ContractInfo(TypedDict):
@@ -463,14 +464,18 @@ class Holds(TypedDict):
 class ImportCheck(TypedDict):
     """What the ledger has of the ids and accounts, and what this key may import."""
 
-    accounts: list[WalletAccount]  #: The accounts that belong to this key's owner.
+    accounts: list[WalletAccount]  #: The accounts that belong to this key's owner and, if that is a custodian, to others.
+    closed_before: int  #: The start of the open period of the books, in Unix milliseconds; 0 if nothing is closed.
     counts_value_dates: bool  #: Whether the value dates of this key's owner count.
     currencies: list[ImportCurrency]  #: All currencies.
+    is_custodian: bool  #: Whether this key may move money between the accounts of others.
     may_import_credit: bool  #: Whether its value dates count and it may also set a negative `min_balance`.
     may_manage: bool  #: Whether this key may set limits.
+    owners: list[int]  #: For a custodian, the owner of each of `taken_names`.
     participant: int  #: The number of this key's owner.
     rate_limit: int  #: The number of requests that this key may send in a second.
     taken_names: list[str]  #: The names that belong to other participants.
+    time_zone: str  #: The time zone of the books.
     transfers: list[TransferView]  #: The requests whose ids are used.
 
 
@@ -855,6 +860,7 @@ PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "
 class PostingView(TypedDict):
     """A change of an account's balance."""
 
+    counts_at: NotRequired[int | None]  #: Present if the books were closed at `value_date`: the start of the open period, at which the money counts.
     metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, visible only to the participant that sent the request.
     reversed_by: NotRequired[str | None]  #: Id of the transfer that has reversed this one.
     reverses: NotRequired[str | None]  #: Id of the transfer that this one reverses.
@@ -1022,6 +1028,7 @@ TransferStatus: TypeAlias = 'Literal["done", "held", "posted", "voided", "expire
 class TransferView(TypedDict):
     """A transfer."""
 
+    counts_at: NotRequired[int | None]  #: Present if the books were closed at `value_date`: the start of the open period, at which the money counts.
     metadata: NotRequired[dict[str, Any] | None]  #: Client-defined key-value pairs, visible only to the participant that sent the request.
     reversed_by: NotRequired[str | None]  #: Id of the transfer that has reversed this one.
     reverses: NotRequired[str | None]  #: Id of the transfer that this one reverses.

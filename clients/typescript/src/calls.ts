@@ -150,8 +150,8 @@ export class Calls extends Transport {
     return this.call({ name: 'getTime', method: 'GET', path: `/v1/time` }, options);
   }
   /** Lists the accounts of this key's owner. */
-  listWalletAccounts(parameters: { prefix?: string; limit?: number; before?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccounts> {
-    return this.call({ name: 'listWalletAccounts', method: 'GET', path: `/v1/wallet/accounts`, query: { prefix: parameters.prefix, limit: parameters.limit, before: parameters.before, at: parameters.at, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  listWalletAccounts(parameters: { prefix?: string; metadata_key?: string; metadata_value?: string; limit?: number; before?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletAccounts> {
+    return this.call({ name: 'listWalletAccounts', method: 'GET', path: `/v1/wallet/accounts`, query: { prefix: parameters.prefix, metadata_key: parameters.metadata_key, metadata_value: parameters.metadata_value, limit: parameters.limit, before: parameters.before, at: parameters.at, seq: parameters.seq, basis: parameters.basis, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
   }
   /** Opens an account. */
   openWalletAccount(body: api.NewAccount, options?: CallOptions): Promise<api.OpenedAccount> {
@@ -210,8 +210,8 @@ export class Calls extends Transport {
     return this.call({ name: 'checkImport', method: 'POST', path: `/v1/wallet/import_check`, query: { min_seq: parameters.min_seq, consistent: parameters.consistent }, body }, options);
   }
   /** Lists or searches the changes of all accounts of this key's owner, in the order of the log. */
-  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; accounts?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
-    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, accounts: parameters.accounts, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
+  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; accounts?: string; code?: number; reference?: string; metadata_key?: string; metadata_value?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
+    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, accounts: parameters.accounts, code: parameters.code, reference: parameters.reference, metadata_key: parameters.metadata_key, metadata_value: parameters.metadata_value, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
   }
   /** Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's. */
   getWalletSums(parameters: { prefix?: string; at?: api.Time; seq?: number | string; basis?: string; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.WalletSums> {

@@ -41,6 +41,8 @@ export type AccountChangeType = "opened" | "status" | "limits" | "metadata" | "m
 
 /** A request's metadata, value date and links to reversals. */
 export interface Annotations {
+  /** Present if the books were closed at `value_date`: the start of the open period, at which the money counts. */
+  counts_at?: number | null;
   /** Client-defined key-value pairs, visible only to the participant that sent the request. */
   metadata?: Record<string, unknown> | null;
   /** Id of the transfer that has reversed this one. */
@@ -360,7 +362,7 @@ export interface ClosedPositions {
 }
 
 /** A machine-readable error code. Existing codes keep their meaning; new codes may be added. */
-export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "orderTooOld" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
+export type Code = "malformedRequest" | "missingField" | "repeatedField" | "unknownField" | "invalidField" | "invalidTime" | "notFound" | "methodNotAllowed" | "requestTimeout" | "bodyTooLarge" | "headTooLarge" | "unauthorized" | "tooManyRequests" | "requestInProgress" | "idempotencyKeyReused" | "tradingDayEnded" | "notCurrent" | "exchangeUnreachable" | "exchangeBusy" | "orderTooOld" | "outcomeUnknown" | "historyUnavailable" | "historyRemoved" | "historyLost" | "nothingToDo" | "unknownSymbol" | "unknownOrder" | "orderFinished" | "orderChanged" | "unsupportedOrder" | "tradingPhase" | "zeroQuantity" | "offLot" | "quantityTooLarge" | "quantityBelowFilled" | "priceNotPositive" | "offTick" | "priceTooLarge" | "outsideBands" | "outsideCollar" | "wouldMatch" | "invalidStopPrice" | "stopPriceReached" | "invalidDisplayQuantity" | "insufficientFunds" | "insufficientShares" | "orderQuantityLimit" | "orderValueLimit" | "positionLimit" | "dayVolumeLimit" | "openOrdersLimit" | "notPermitted" | "notVerified" | "tradingStopped" | "unknownAccount" | "accountExists" | "accountStatus" | "accountMoved" | "unknownCurrency" | "unknownCluster" | "tooManyDecimals" | "unbalanced" | "unknownTransfer" | "holdFinished" | "transactionIdReused" | "accountInUse" | "maxBalanceExceeded" | "booksClosed" | "creditNotPermitted" | "statusSetByOperator" | "transitAccount" | "reservedName" | "linkChanged" | "invalidGroup" | "groupFailed" | "notReversible" | "alreadyReversed" | "rejected";
 
 /** The terms and state of a contract, which anyone may sell first and which ends in a payment between 0 and its cap. */
 export interface ContractInfo {
@@ -583,22 +585,30 @@ export interface Holds {
 
 /** What the ledger has of the ids and accounts, and what this key may import. */
 export interface ImportCheck {
-  /** The accounts that belong to this key's owner. */
+  /** The accounts that belong to this key's owner and, if that is a custodian, to others. */
   accounts: Array<WalletAccount>;
+  /** The start of the open period of the books, in Unix milliseconds; 0 if nothing is closed. */
+  closed_before: number;
   /** Whether the value dates of this key's owner count. */
   counts_value_dates: boolean;
   /** All currencies. */
   currencies: Array<ImportCurrency>;
+  /** Whether this key may move money between the accounts of others. */
+  is_custodian: boolean;
   /** Whether its value dates count and it may also set a negative `min_balance`. */
   may_import_credit: boolean;
   /** Whether this key may set limits. */
   may_manage: boolean;
+  /** For a custodian, the owner of each of `taken_names`. */
+  owners: Array<number>;
   /** The number of this key's owner. */
   participant: number;
   /** The number of requests that this key may send in a second. */
   rate_limit: number;
   /** The names that belong to other participants. */
   taken_names: Array<string>;
+  /** The time zone of the books. */
+  time_zone: string;
   /** The requests whose ids are used. */
   transfers: Array<TransferView>;
 }
@@ -1117,6 +1127,8 @@ export type PostingType = "deposit" | "withdrawal" | "transfer" | "hold" | "post
 
 /** A change of an account's balance. */
 export interface PostingView {
+  /** Present if the books were closed at `value_date`: the start of the open period, at which the money counts. */
+  counts_at?: number | null;
   /** Client-defined key-value pairs, visible only to the participant that sent the request. */
   metadata?: Record<string, unknown> | null;
   /** Id of the transfer that has reversed this one. */
@@ -1313,7 +1325,7 @@ export interface Tickers {
   tickers: Array<Ticker>;
 }
 
-/** milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted */
+/** milliseconds since the Unix epoch. A string with a time of ISO 8601 is also accepted, or with a day in the time zone of the books */
 export type Time = number | string;
 
 /** An order's time in force. */
@@ -1350,6 +1362,8 @@ export type TransferStatus = "done" | "held" | "posted" | "voided" | "expired" |
 
 /** A transfer. */
 export interface TransferView {
+  /** Present if the books were closed at `value_date`: the start of the open period, at which the money counts. */
+  counts_at?: number | null;
   /** Client-defined key-value pairs, visible only to the participant that sent the request. */
   metadata?: Record<string, unknown> | null;
   /** Id of the transfer that has reversed this one. */

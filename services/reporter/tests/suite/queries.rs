@@ -191,7 +191,7 @@ fn the_documented_queries_return_the_trades_and_orders() {
 
     // The queries must detect errors: without the trades of one instrument, positions and money differ.
     let trades_of = |day| directory.path().join(format!("reports/trades/day={day}/symbol=I1"));
-    std::fs::remove_dir_all(history.ends.keys().map(trades_of).rfind(|folder| folder.exists()).unwrap())
+    std::fs::remove_dir_all(history.ends.keys().map(trades_of).find(|folder| folder.exists()).unwrap())
         .unwrap();
     let mut again = queries[..2].to_vec();
     again.extend(queries[queries.len() - 4..][..3].iter().cloned());

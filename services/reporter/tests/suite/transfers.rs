@@ -306,16 +306,26 @@ fn the_journal_says_which_date_counts_and_names_accounts_without_money() {
         Command::TransferMoney(&into),
         &AttachmentBuffer::of(&ValueDate { at: day(2) }),
     );
-    history.execute([TransferMoney { debit: name, ..transfer(ALICE, "out", "3", "1", 100) }.into()]);
+    let (out, none) =
+        (TransferMoney { debit: name, ..transfer(ALICE, "out", "3", "1", 100) }, AttachmentBuffer::default());
+    send_as_operation(&mut history, Command::TransferMoney(&out), &none);
     history.execute_with(
         CommandKind::CloseBooks as u8,
         CloseBooks { before: day(3), act }.as_bytes(),
         wire::Attachments::NONE,
     );
-    history.execute([resolve(ALICE, "p", "new", HoldAction::Post, 0).into()]);
-    history.pause();
+    send_as_operation(
+        &mut history,
+        Command::ResolveHold(&resolve(ALICE, "p", "new", HoldAction::Post, 0)),
+        &none,
+    );
+    while history.ends.is_empty() {
+        history.pause();
+    }
+    // The first event of the next day makes the reporter write the names.
+    send_as_operation(&mut history, Command::TransferMoney(&out), &none);
     let directory = tempfile::tempdir().unwrap();
-    write(&history.and_draw(1, 1, 0), directory.path());
+    write(&history, directory.path());
 
     let journal = query("journal").trim_end().trim_end_matches(';');
     let queries = [

@@ -98,6 +98,9 @@ impl Files {
         }
         if let Some(path) = &args.balances {
             files.balances = with_text(path, args, |text| reader.balances(text, problems))?;
+            if files.balances.is_empty() {
+                problems.add("balances", 1, "no row has a balance to check: export the file again");
+            }
         }
         Ok(files)
     }
@@ -383,17 +386,24 @@ fn word_in<T: Copy>(
     Ok(found)
 }
 
+/// Data tools write `7.0` for a whole number if its column has empty cells.
+fn whole_number<T: std::str::FromStr>(text: &str) -> Result<T, T::Err> {
+    text.strip_suffix(".0").unwrap_or(text).parse()
+}
+
 fn participant_in(row: &Row, column: Option<Column>) -> Result<Option<u32>, StatementError> {
     let wrong =
         |_| row.error(format!("the participant {:?} is not a number such as 65537", row.text(column)));
-    Some(row.text(column)).filter(|text| !text.is_empty()).map(|text| text.parse().map_err(wrong)).transpose()
+    Some(row.text(column))
+        .filter(|text| !text.is_empty())
+        .map(|text| whole_number(text).map_err(wrong))
+        .transpose()
 }
 
 fn code_in(row: &Row, column: Option<Column>) -> Result<Option<u16>, StatementError> {
     match row.text(column) {
-        "" | "0" => Ok(None),
-        code => code
-            .parse()
+        "" | "0" | "0.0" => Ok(None),
+        code => whole_number(code)
             .map(Some)
             .map_err(|_| row.error(format!("the code {code:?} is not a number up to 65535"))),
     }

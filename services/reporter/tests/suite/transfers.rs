@@ -319,9 +319,7 @@ fn the_journal_says_which_date_counts_and_names_accounts_without_money() {
         Command::ResolveHold(&resolve(ALICE, "p", "new", HoldAction::Post, 0)),
         &none,
     );
-    while history.ends.is_empty() {
-        history.pause();
-    }
+    (0..3).for_each(|_| history.pause());
     // The first event of the next day makes the reporter write the names.
     send_as_operation(&mut history, Command::TransferMoney(&out), &none);
     let directory = tempfile::tempdir().unwrap();

@@ -275,6 +275,22 @@ mod tests {
     }
 
     #[test]
+    fn only_a_new_cluster_gives_its_books_the_zone_of_the_calendar() {
+        let path = agenda().configuration.path;
+        let text =
+            std::fs::read_to_string(&path).expect("it was loaded").replace("\"UTC\"", "\"Asia/Tokyo\"");
+        let mut agenda = ExchangeAgenda::new(&Configuration::parse(&path, &text).expect("a known zone"));
+        let zone = agenda.configuration.venue().zone();
+        let command = OwnCommand::of(&crate::books::set_zone(&zone, OperatorAction::default()));
+        let mut sets_zone = |rules, founded| {
+            agenda
+                .begin(Nanos(1), Takeover { adopted: &[], rules: Rules(rules), founded, since: Nanos(1) })
+                .contains(&command)
+        };
+        assert_eq!([sets_zone(11, 0), sets_zone(10, 0), sets_zone(11, usize::MAX)], [true, false, false]);
+    }
+
+    #[test]
     fn a_leader_logs_its_limit_on_the_age_of_orders_unless_the_log_has_it() {
         let mut agenda = agenda();
         let own = OwnCommand::of(&SetMaxOrderAge { limit: agenda.configuration.timing.max_order_age });

@@ -265,6 +265,10 @@ pub(crate) struct Order {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(pattern = "^[0-9]+$")]
     pub(crate) predecessor_id: Option<String>,
+    /// True while a stop order that has triggered is still open, as in an auction. Absent for other orders.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub(crate) triggered: bool,
     /// Whether the order is post-only: rejected if it would match on entry.
     pub(crate) post_only: bool,
     /// The self-trade prevention mode.
@@ -411,6 +415,9 @@ impl Order {
             attributes: Attributes::default(),
             successor_id: None,
             predecessor_id: view.predecessor().map(|order| order.to_string()),
+            triggered: matches!(terms.order_type, terms::OrderType::Stop | terms::OrderType::StopLimit)
+                && { view.leaves } > Qty(0)
+                && state.orders.order(view.order).is_some_and(|known| known.triggered),
             post_only: terms.post_only == PostOnly::Yes,
             self_trade_prevention: terms.self_trade.into(),
             quantity: decimals.qty_text(terms.qty),

@@ -52,8 +52,7 @@ pub(super) async fn perform<A: Action>(
     let (action, attribution) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret, parts) = {
         let state = admin.app.state();
-        let mut context =
-            Context { admin: &admin, state: &state, attribution, secret: None, parts: Vec::new() };
+        let mut context = Context::new(&admin, &state, attribution);
         (action.command(&mut context)?, context.secret, context.parts)
     };
     let mut unsigned_parts = Vec::new();
@@ -93,7 +92,11 @@ impl From<InvalidField> for Problem {
     }
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    pub(super) const fn new(admin: &'a Admin, state: &'a ExchangeState, attribution: OperatorAction) -> Self {
+        Self { admin, state, attribution, secret: None, parts: Vec::new() }
+    }
+
     /// Returns the one command that executes all of these. `field` is blamed if they are too many.
     pub(super) fn package(
         &mut self,

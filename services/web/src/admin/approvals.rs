@@ -6,6 +6,7 @@
 
 use super::Admin;
 use super::actions::{respond, text};
+use super::effects::{Effects, settled_symbols};
 use super::operator::Operator;
 use super::submit::Stage;
 use crate::api::fields::Fields;
@@ -106,6 +107,8 @@ pub(super) struct Approval {
     reason: String,
     /// A description of what the instruction would do.
     summary: String,
+    /// The symbols of the contracts that it would settle.
+    settles: Vec<String>,
     /// When the instruction expires, in Unix milliseconds.
     expire_time: u64,
     /// The file for `lockstep approve`, in Base64.
@@ -119,13 +122,20 @@ pub(super) struct ApprovalList {
     approvals: Vec<Approval>,
 }
 
+const fn command_of(instruction: &Instruction) -> Option<&AdminCommand> {
+    if let OperatorRequest::Command(command) = &instruction.request { Some(command) } else { None }
+}
+
 impl Approval {
     fn of(admin: &Admin, instruction: &Instruction, signed: &SignedInstruction) -> Self {
+        let settles = command_of(instruction)
+            .map_or_else(Vec::new, |command| settled_symbols(&admin.app.state(), command));
         Self {
             id: format!("{:016x}", instruction.id),
             operator: instruction.by.to_string(),
             reason: instruction.why.to_string(),
             summary: admin.describe(instruction),
+            settles,
             expire_time: millis(instruction.until),
             instruction: BASE64_STANDARD.encode(control::encode(signed).unwrap_or_default()),
         }
@@ -142,6 +152,19 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Respon
     json(&ApprovalList { approvals })
 }
 
+fn not_waiting() -> Problem {
+    Problem::not_found(Code::NotFound, "no such instruction waits for a second operator")
+}
+
+pub(super) async fn effects(
+    State(admin): State<Arc<Admin>>,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let found = u64::from_str_radix(&id, 16).ok().and_then(|id| admin.waiting(id..=id).pop());
+    let (instruction, _) = found.ok_or_else(not_waiting)?;
+    Ok(json(&Effects::of(&admin.app.state(), command_of(&instruction))))
+}
+
 /// Finds an instruction with `look_up`, and checks that this operator has the permission for it.
 fn find(
     admin: &Admin,
@@ -149,10 +172,7 @@ fn find(
     id: &str,
     look_up: impl FnOnce(u64) -> Option<(Instruction, SignedInstruction)>,
 ) -> Result<(Instruction, SignedInstruction), Problem> {
-    let found = u64::from_str_radix(id, 16).ok().and_then(look_up);
-    let found = found.ok_or_else(|| {
-        Problem::not_found(Code::NotFound, "no such instruction waits for a second operator")
-    })?;
+    let found = u64::from_str_radix(id, 16).ok().and_then(look_up).ok_or_else(not_waiting)?;
     operator.suffices_for(admin, &found.0.request).map(|_| found)
 }
 

@@ -128,7 +128,9 @@ impl Search {
     }
 
     fn includes(&self, entry: &AuditEntry) -> bool {
-        let took_part = |name: &String| entry.operator == *name || entry.approver.as_ref() == Some(name);
+        let took_part = |name: &String| {
+            entry.approver.iter().chain([&entry.operator]).any(|signer| signer.eq_ignore_ascii_case(name))
+        };
         self.operator.as_ref().is_none_or(took_part) && (self.kind.is_none() || self.kind == entry.kind)
     }
 

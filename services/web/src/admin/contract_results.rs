@@ -3,7 +3,7 @@
 use super::actions::{Action, Context, invalid, requests};
 use super::contracts::{EXPIRY_TIME, in_item, time};
 use crate::api::Problem;
-use crate::api::fields::Time;
+use crate::api::fields::{Fields, Time};
 use cluster::AdminCommand;
 use exchange_control::contracts::{Invalid, Subject, Verdict};
 use exchange_messages::command;
@@ -164,7 +164,23 @@ impl Action for EndContract {
 }
 
 impl SettleContract {
-    fn single(&self, context: &Context<'_>) -> Result<AdminCommand, Problem> {
+    /// Reads the query of a preview.
+    pub(super) fn of_query(mut fields: Fields) -> Result<Self, Problem> {
+        const FLAG: [(&str, bool); 2] = [("true", true), ("false", false)];
+        let request = Self {
+            symbol: fields.text("symbol")?,
+            event: fields.text("event")?,
+            price: fields.text("price")?,
+            winner: fields.text("winner")?,
+            prices: None,
+            none_of_these: fields.word("noneOfThese", &FLAG)?,
+            void: fields.word("void", &FLAG)?,
+        };
+        fields.finish()?;
+        Ok(request)
+    }
+
+    pub(super) fn single(&self, context: &Context<'_>) -> Result<AdminCommand, Problem> {
         let verdict = Verdict {
             price: self.price.as_deref(),
             winner: self.winner.as_deref(),

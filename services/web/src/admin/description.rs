@@ -4,8 +4,8 @@ use super::access::Access::{self, AnyOperator, Public, Staff};
 use super::actions::{Action, perform};
 use super::submit::Outcome;
 use super::{
-    Admin, approvals, audit, contracts, customer_terms, customers, debts, finances, holds, market, money,
-    operator, reads,
+    Admin, approvals, audit, contracts, customer_terms, customers, debts, effects, finances, holds, market,
+    money, operator, reads, trades,
 };
 use crate::api::Problem;
 use axum::routing::{MethodRouter, delete, get, post};
@@ -23,7 +23,7 @@ pub(super) struct Endpoint {
     schemas: Map<String, Value>,
 }
 
-const LIMIT: (&str, &str) = ("limit", "the maximum number of results, up to 1000");
+pub(super) const LIMIT: (&str, &str) = ("limit", "the maximum number of results, up to 1000");
 const BEFORE: (&str, &str) = ("before", "the previous page's `next` cursor");
 const AUDIT_FILTERS: [(&str, &str); 6] = [
     ("operator", "only the commands that this operator gave or approved"),
@@ -41,7 +41,6 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     let search =
         ("search", "a participant's number, a part of its name, or the whole name of one of its accounts");
     let totals = ("totals", "`true` adds up all accounts");
-    let trades = [("symbol", "only those of this instrument"), LIMIT, ("before", "the id of a trade")];
     let mut forward = endpoint::<Outcome>(
         Public,
         "post",
@@ -62,7 +61,22 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     instruments.operation["parameters"] =
         json!(<crate::api::instrument_list::InstrumentQuery as utoipa::IntoParams>::into_params(|| None));
     vec![
-        endpoint::<operator::SignIn>(Public, "get", super::SIGN_IN, get(operator::sign_in), "signIn", &[]),
+        endpoint::<operator::SignIn>(
+            Public,
+            "get",
+            super::SIGN_IN,
+            get(operator::sign_in),
+            "signIn",
+            &[operator::SESSION],
+        ),
+        endpoint::<operator::SignOut>(
+            AnyOperator,
+            "delete",
+            super::SIGN_IN,
+            delete(operator::sign_out),
+            "signOut",
+            &[],
+        ),
         endpoint::<reads::Overview>(
             AnyOperator,
             "get",
@@ -142,13 +156,13 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "listMovementsOfParticipant",
             &[LIMIT, BEFORE],
         ),
-        endpoint::<reads::Trades>(
+        endpoint::<trades::Trades>(
             Staff,
             "get",
             "/admin/v1/trades",
-            get(reads::trades),
+            get(trades::list),
             "listTrades",
-            &trades,
+            &trades::PARAMETERS,
         ),
         endpoint::<audit::Audit>(
             Staff,
@@ -165,6 +179,22 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             get(approvals::list),
             "listApprovals",
             &[],
+        ),
+        endpoint::<effects::Effects>(
+            Staff,
+            "get",
+            "/admin/v1/approvals/{id}/effects",
+            get(approvals::effects),
+            "getEffects",
+            &[],
+        ),
+        endpoint::<effects::Effects>(
+            Staff,
+            "get",
+            effects::PREVIEW,
+            get(effects::preview),
+            "previewSettlement",
+            &effects::PREVIEW_PARAMETERS,
         ),
         endpoint::<Outcome>(AnyOperator, "post", APPROVAL, post(approvals::approve), "approve", &[]),
         endpoint::<approvals::Approval>(

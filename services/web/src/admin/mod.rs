@@ -7,12 +7,13 @@
 //! | file | job |
 //! |---|---|
 //! | `access` | decides who may call an endpoint, and reports denials |
-//! | `operator` | authenticates operators and signs their instructions |
+//! | `operator`, `sessions` | authenticate operators, sign their instructions, and end their sessions |
 //! | `actions`, `market`, `contracts`, `customers`, `customer_terms`, `money`, `holds` | turn requests into commands |
 //! | `submit`, `rejections`, `approvals` | submit commands, report results, and handle approvals |
 //! | `recent` | the results of recent commands |
 //! | `control` | the thread that talks to the supervisors |
-//! | `reads`, `debts`, `audit` | the data that the page shows |
+//! | `effects` | what a settlement or a bust would do, for those who sign it |
+//! | `reads`, `search`, `trades`, `debts`, `audit` | the data that the page shows |
 //! | `description` | the table of endpoints, and OpenAPI |
 
 mod access;
@@ -26,6 +27,7 @@ mod customer_terms;
 mod customers;
 mod debts;
 mod description;
+mod effects;
 pub(crate) mod finances;
 mod holds;
 mod market;
@@ -35,7 +37,10 @@ mod positions;
 mod reads;
 mod recent;
 mod rejections;
+mod search;
+mod sessions;
 mod submit;
+mod trades;
 
 pub(crate) use control::Control;
 pub use description::admin_openapi;
@@ -72,6 +77,7 @@ pub(crate) struct Admin {
     results: Arc<Results>,
     approvals: Approvals,
     operators: LiveOperators,
+    sessions: sessions::Sessions,
     denials: Denials,
     own_session: TrustedSession,
 }
@@ -97,6 +103,7 @@ pub(crate) fn router(
         results,
         approvals: Approvals::default(),
         operators: LiveOperators::watch(&app.configuration, &started.node)?,
+        sessions: sessions::Sessions::new(),
         denials: Denials::register(&started.metrics),
         own_session,
     });

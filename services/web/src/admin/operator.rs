@@ -3,8 +3,10 @@
 //! one request and never stored.
 
 use super::Admin;
+use super::sessions::{SIGN_IN_VALIDITY, Session};
+use crate::api::fields::Fields;
 use crate::api::{Code, Problem, guard, json};
-use axum::extract::{FromRequestParts, State};
+use axum::extract::{FromRequestParts, RawQuery, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
@@ -35,12 +37,14 @@ enum Signing {
     NotNeeded,
     /// The operator sent the private key, so this node signs.
     Here(Arc<Ed25519KeyPair>),
-    /// The operator signs each instruction on the client side.
-    Elsewhere,
+    /// The operator signs each instruction on the client side. The sign-in can be ended if it is a session.
+    Elsewhere(Option<Session>),
 }
 
-/// How long a signed challenge lets an operator read and prepare instructions.
-const SIGN_IN_VALIDITY: Nanos = Nanos(12 * 3_600 * Nanos::SECOND.0);
+pub(super) const SESSION: (&str, &str) = (
+    "session",
+    "`true` for a token that `signOut` can end. It is valid only at this web node, and until the node restarts",
+);
 /// Domain separation: keeps a sign-in signature from being valid as the signature of an instruction.
 const SIGN_IN_PREFIX: &str = "lockstep sign-in\0";
 
@@ -53,27 +57,66 @@ pub(super) struct SignIn {
     challenge: Option<String>,
 }
 
-pub(super) async fn sign_in(State(admin): State<Arc<Admin>>) -> Response {
+/// The session has ended.
+#[derive(Serialize, ToSchema)]
+pub(super) struct SignOut {
+    /// The operator whose session it was.
+    operator: String,
+}
+
+pub(super) async fn sign_in(
+    State(admin): State<Arc<Admin>>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    // Earlier releases ignored the query, so unknown parameters are no error.
+    let mut fields = Fields::of_query_where(query.as_deref(), |name| name == SESSION.0)?;
+    let is_session = fields.word(SESSION.0, &[("true", true), ("false", false)])? == Some(true);
     // The challenge names the cluster by the instance id that the leading supervisor reports. If none has
     // reported yet, use the configured cluster id, so that operators can still sign in and see the cluster's
     // health.
     let cluster = admin.control.known_instance().unwrap_or(admin.app.configuration.cluster_id());
-    json(&SignIn {
-        challenge: admin.has_operators().then(|| format!("{cluster}.{}", admin.app.clock.now().0)),
-    })
+    let issuer = if is_session { format!(".{}", admin.sessions.issuer) } else { String::new() };
+    let challenge = admin.has_operators().then(|| format!("{cluster}.{}{issuer}", admin.app.clock.now().0));
+    Ok(json(&SignIn { challenge }))
 }
 
-/// Splits a token into the signed message and its signature, without verifying the signature. Returns `None`
-/// unless the challenge is recent and for this cluster.
-fn signed_challenge(admin: &Admin, token: &str) -> Option<(String, Vec<u8>)> {
+pub(super) async fn sign_out(
+    State(admin): State<Arc<Admin>>,
+    operator: Operator,
+) -> Result<Response, Problem> {
+    let Signing::Elsewhere(Some(session)) = operator.signing else {
+        let detail = "this token is not that of a session, and stays valid: sign in with session=true for one that can be ended";
+        return Err(Problem::rule("Authorization", Code::Rejected, detail));
+    };
+    admin.sessions.end(admin.app.clock.now(), session);
+    Ok(json(&SignOut { operator: operator.name.to_string() }))
+}
+
+/// The parts of a token that is a signed challenge.
+struct SignedChallenge {
+    message: String,
+    signature: Vec<u8>,
+    issued: Nanos,
+    /// The process that has issued it, if it is a session's.
+    issuer: Option<u64>,
+}
+
+/// Splits a token into its parts, without verifying the signature. Returns `None` unless the challenge is recent
+/// and for this cluster.
+fn signed_challenge(admin: &Admin, token: &str) -> Option<SignedChallenge> {
     let (challenge, signature) = token.rsplit_once('.')?;
-    let (cluster, at) = challenge.split_once('.')?;
-    let (cluster, at) = (Some(cluster.parse().ok()?), at.parse::<u64>().ok()?);
+    let numbers = challenge.split('.').map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>()?;
+    let (cluster, at, issuer) = match numbers[..] {
+        [cluster, at] => (cluster, at, None),
+        [cluster, at, issuer] => (cluster, at, Some(issuer)),
+        _ => return None,
+    };
     let is_own =
-        [admin.control.known_instance(), Some(admin.app.configuration.cluster_id())].contains(&cluster);
+        [admin.control.known_instance(), Some(admin.app.configuration.cluster_id())].contains(&Some(cluster));
     let is_recent = at.abs_diff(admin.app.clock.now().0) <= SIGN_IN_VALIDITY.0;
-    let signature = BASE64_STANDARD.decode(signature).ok()?;
-    (is_own && is_recent).then(|| (format!("{SIGN_IN_PREFIX}{challenge}"), signature))
+    let (message, signature) =
+        (format!("{SIGN_IN_PREFIX}{challenge}"), BASE64_STANDARD.decode(signature).ok()?);
+    (is_own && is_recent).then_some(SignedChallenge { message, signature, issued: Nanos(at), issuer })
 }
 
 impl Operator {
@@ -101,7 +144,7 @@ impl Operator {
             let signature = key.sign(&signed.signed_bytes()).as_ref().to_vec();
             signed.signatures.push(OperatorSignature { by: self.name, signature });
         }
-        !matches!(self.signing, Signing::Elsewhere)
+        !matches!(self.signing, Signing::Elsewhere(_))
     }
 }
 
@@ -130,11 +173,15 @@ impl Operator {
                 Some(Self { name: entry.name, may: entry.may.clone(), signing: Signing::Here(Arc::new(key)) })
             });
             let found = found.or_else(|| {
-                let (bytes, signature) = signed_challenge(admin, token)?;
-                let has_signed =
-                    |key| UnparsedPublicKey::new(&ED25519, key).verify(bytes.as_bytes(), &signature).is_ok();
+                let SignedChallenge { message, signature, issued, issuer } = signed_challenge(admin, token)?;
+                let has_signed = |key| {
+                    UnparsedPublicKey::new(&ED25519, key).verify(message.as_bytes(), &signature).is_ok()
+                };
                 let entry = entries.iter().find(|entry| has_signed(entry.key))?;
-                Some(Self { name: entry.name, may: entry.may.clone(), signing: Signing::Elsewhere })
+                let session = Session { issued, operator: entry.name };
+                let signing = Signing::Elsewhere(issuer.map(|_| session));
+                let is_open = issuer.is_none_or(|issuer| admin.sessions.is_open(issuer, session));
+                is_open.then(|| Self { name: entry.name, may: entry.may.clone(), signing })
             });
             (found, "send Authorization: Bearer KEY, with the last line of the key file of an [[operator]]")
         } else {

@@ -5,14 +5,16 @@ use super::access::Access;
 use super::customer_terms::TermsOfCustomer;
 use super::customers::{AccountStatus, Permission, Trading, Verification};
 use super::operator::Operator;
+use super::search::NameSearch;
 use super::submit::summarize;
 use crate::api::account::{self, Account};
 use crate::api::fields::Fields;
 use crate::api::guard::check_rules;
 use crate::api::instrument_list::InstrumentQuery;
 use crate::api::keys::Key;
-use crate::api::{Code, Problem, instrument_if_given, json};
-use crate::json::{Decimals, TradeState, amount, millis, names};
+use crate::api::{Code, Problem, json};
+use crate::contracts::ContractState;
+use crate::json::{Decimals, amount};
 use crate::listing::Listing;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
@@ -21,8 +23,7 @@ use exchange_control::trial_balance::{self, Group};
 use exchange_messages::customers::{FIRST_CREATED, FixVersion};
 use exchange_messages::keys::TokenHash;
 use exchange_messages::terms::{Phase, RiskLimits};
-use exchange_messages::{AccountId, AccountName, InstrumentId, Money, ParticipantId, Qty};
-use orders::{Execution, ExecutionState};
+use exchange_messages::{AccountId, InstrumentId, Money, ParticipantId, Qty};
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
@@ -61,6 +62,8 @@ answers! {
         approvals: usize,
         /// Whether this web node serves the API keys of the log.
         trusted: bool,
+        /// Whether this web node has the present state of the exchange.
+        current: bool,
         /// What needs attention.
         alerts: Vec<String>,
         /// The limits of the exchange.
@@ -190,38 +193,23 @@ answers! {
         /// Whether logons are disabled.
         disabled: bool,
     }
-
-    /// The last trades of the day, which can be busted and corrected.
-    pub(super) struct Trades {
-        /// The newest first.
-        trades: Vec<Trade>,
-    }
-
-    /// A trade with both sides.
-    pub(super) struct Trade {
-        /// The trade id.
-        id: String,
-        /// The trade time, in Unix milliseconds.
-        time: u64,
-        /// The instrument.
-        symbol: String,
-        /// The price.
-        price: String,
-        /// The quantity.
-        quantity: String,
-        /// The participant that has bought.
-        buyer: Option<String>,
-        /// The participant that has sold.
-        seller: Option<String>,
-        /// Whether the trade stands, was corrected or was busted.
-        state: TradeState,
-    }
 }
 
 /// The parameters `limit` and `before`.
 pub(super) fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
     let limit = fields.number("limit", 1..=1_000)?.unwrap_or(100);
     Ok((usize::try_from(limit).unwrap_or(usize::MAX), fields.id("before")?.unwrap_or(u64::MAX)))
+}
+
+/// The alert about contracts whose trading has ended, and whose holders wait for an operator to name the result.
+fn unsettled(state: &ExchangeState) -> Option<String> {
+    let ended = state
+        .ledger
+        .contracts
+        .existing(0)
+        .filter(|(_, listed)| ContractState::of(listed) == ContractState::Ended);
+    let texts = ended.map(|(_, listed)| format!("{} awaits settlement", { listed.terms.symbol }));
+    Some(summarize(texts)).filter(|text| !text.is_empty())
 }
 
 pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
@@ -231,9 +219,9 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
     let state = app.state();
     let super::TrustedSession { session, token } = admin.own_session;
     let mut alerts = Vec::new();
+    let current = app.progress.is_current(now);
     alerts.extend(
-        (!app.progress.is_current(now))
-            .then(|| "This web node does not have the present state of the exchange.".to_owned()),
+        (!current).then(|| "This web node does not have the present state of the exchange.".to_owned()),
     );
     alerts.extend(has_old_rules.then(|| {
         format!(
@@ -265,6 +253,7 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         Some(summarize(halted.map(|found| format!("{} is halted", found.terms.symbol))))
             .filter(|text| !text.is_empty()),
     );
+    alerts.extend(unsettled(&state));
     if Access::Staff.admits(&operator.may) {
         let debts = super::debts::unpaid(&state)
             .map(|debt| format!("Account {} owes {} {}", debt.account, debt.amount, debt.asset));
@@ -277,6 +266,7 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         needs_two: words(&admin.operators.current().two),
         approvals,
         trusted: state.directory.trusted.get(&session) == Some(&token),
+        current,
         alerts,
         limits: view
             .limits
@@ -358,20 +348,14 @@ pub(super) async fn participants(
     let ((limit, before), search) = (page(&mut fields)?, fields.text("search")?.unwrap_or_default());
     fields.finish()?;
     let (state, search) = (admin.app.state(), search.trim());
-    let account =
-        AccountName::key_of(search.as_bytes()).ok().and_then(|name| state.wallet.find(&state.ledger, name));
+    let names = NameSearch::new(&state, search);
     let exact = [
-        account.and_then(|account| state.wallet.owner_of(&state.ledger, account)),
+        names.account.and_then(|account| state.wallet.owner_of(&state.ledger, account)),
         search.parse().ok().map(ParticipantId),
     ];
-    let has_part = |name: &[u8]| {
-        search.is_empty()
-            || name.windows(search.len()).any(|part| part.eq_ignore_ascii_case(search.as_bytes()))
-    };
     let all = &state.directory.participants;
     let earlier = all.range(..ParticipantId(u32::try_from(before).unwrap_or(u32::MAX))).rev();
-    let mut found =
-        earlier.filter(|(id, found)| exact.contains(&Some(**id)) || has_part(found.name.as_bytes()));
+    let mut found = earlier.filter(|(id, _)| exact.contains(&Some(**id)) || names.finds(&state, **id));
     let participants: Vec<_> =
         found.by_ref().take(limit).filter_map(|(id, _)| Participant::of(&state, *id)).collect();
     let next = found.next().and(participants.last()).map(|last| last.id.to_string());
@@ -470,41 +454,5 @@ pub(super) async fn participant(
         sessions: state.ledger.sessions_of(id).filter_map(session).collect(),
         keys: Key::all_of(&state, id),
         terms: (id.0 >= FIRST_CREATED).then(|| state.directory.rules_7.terms_of(id).into()),
-    }))
-}
-
-pub(super) async fn trades(
-    State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
-) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let ((limit, before), symbol) = (page(&mut fields)?, fields.text("symbol")?);
-    fields.finish()?;
-    let state = admin.app.state();
-    let instrument = instrument_if_given(&state, symbol.as_deref())?;
-    let trade = |found: &Execution| {
-        let (symbol, decimals) = names(&state, found.instrument);
-        let name = |party: Option<orders::Party>| {
-            Names::participant(&*state, state.ledger.participant_of(party?.session)?)
-        };
-        Trade {
-            id: found.trade.to_string(),
-            time: millis(found.at),
-            symbol,
-            price: decimals.price_text(found.price),
-            quantity: decimals.qty_text(found.qty),
-            buyer: name(found.buyer),
-            seller: name(found.seller),
-            state: match found.standing {
-                ExecutionState::Done => TradeState::Done,
-                ExecutionState::Corrected => TradeState::Corrected,
-                ExecutionState::Busted => TradeState::Busted,
-            },
-        }
-    };
-    let is_asked =
-        |found: &&Execution| found.trade.0 < before && instrument.is_none_or(|id| id == found.instrument);
-    Ok(json(&Trades {
-        trades: state.orders.executions().rev().filter(is_asked).take(limit).map(trade).collect(),
     }))
 }

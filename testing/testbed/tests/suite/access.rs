@@ -29,7 +29,7 @@ fn denial(client: &HttpClient, method: &str, path: &str) -> Option<u16> {
 /// Only the operations that are listed here may be open to strangers or to a sign-up service.
 pub(crate) fn walk_admin_routes(staff: &[HttpClient], signup: &HttpClient, customer: &HttpClient) {
     let public = ["signIn", "sendInstruction"];
-    let for_signup = ["getOverview", "listInstruments", "newCustomer", "approve", "discard"];
+    let for_signup = ["getOverview", "listInstruments", "newCustomer", "approve", "discard", "signOut"];
     let strangers = [None, customer.token.clone()].map(|token| HttpClient { token, ..signup.clone() });
     for (method, path, name) in routes(signup, "/admin/v1/openapi.json") {
         let needs_key = !public.contains(&name.as_str());

@@ -3,6 +3,7 @@
 // The page has its own WebSocket, so it imports the client without subscriptions and needs none of the client's packages.
 import { Calls } from '../../../../clients/typescript/src/calls';
 import { OutcomeUnknown, Rejected, Unavailable } from '../../../../clients/typescript/src/errors';
+import type { Fetch } from '../../../../clients/typescript/src/transport';
 
 export { newId } from '../../../../clients/typescript/src/platform';
 export type { NewOrder, NewWithdrawal } from '../../../../clients/typescript/src/types';
@@ -22,6 +23,15 @@ export interface Contract {
   eventTitle?: string;
   result?: { price: string; void: boolean; paymentTime: number | null };
   pool: string;
+  event?: string;
+  category?: string;
+  source?: string;
+  startTime?: number;
+  openInterest: string;
+  volume: string;
+  /** These two come only with an instrument that was requested by its symbol. */
+  rules?: string;
+  clarifications?: { time: number; text: string }[];
 }
 
 export interface Instrument {
@@ -61,6 +71,8 @@ export interface Order {
   stopLossPrice?: string;
   stopLossLimit?: string;
   stopLossTriggered?: boolean;
+  /** A stop order that has triggered and is still open. */
+  triggered?: boolean;
   trailingTicks?: number;
   trailingBasisPoints?: number;
   postOnly: boolean;
@@ -112,28 +124,33 @@ export interface Holdings {
 
 /** Milliseconds for which the client repeats a request while the user waits. */
 const PATIENCE = 15_000;
-/** Milliseconds for a request that is not repeated, such as an operator's instruction. */
-const SINGLE_TIMEOUT = 120_000;
+/** Milliseconds after which a read is given up, so that a view recovers from a connection that hangs. */
+const READ_TIMEOUT = 15_000;
+/** Milliseconds for a write that is not repeated, such as an operator's instruction. */
+const WRITE_TIMEOUT = 60_000;
 
 // The page talks only to the web node that has served it. That is without TLS only where its operator has allowed it.
-const connect = (token?: string) => new Calls(location.origin, token, { patience: PATIENCE, allowUnencrypted: true });
+export const connect = (token?: string, fetch?: Fetch) => new Calls(location.origin, token, { patience: PATIENCE, allowUnencrypted: true, fetch });
 let current: Calls | undefined;
+let tag = '';
 
 /** The client of the user who is signed in. */
 export const client = () => (current ??= connect());
 
-export const signIn = (token: string | undefined) => {
+/** Tells the users of one tab apart in its storage. It is a hash of 32 bits, so it does not reveal a token. */
+export const userTag = () => tag;
+
+/** `user` identifies the user across sign-ins. */
+export function signIn(token: string | undefined, user = token ?? '') {
   current = connect(token);
-};
+  tag = String([...user].reduce((hash, letter) => Math.imul(hash ^ letter.charCodeAt(0), 0x0100_0193) >>> 0, 0x811c_9dc5));
+}
 
 /** Makes a single attempt, which suits views that refresh themselves and requests that have no idempotency key. */
-export const request = <T>(method: string, path: string, body?: object) =>
-  client().call<T>({ name: path, method, path, body }, { patience: 0, timeout: SINGLE_TIMEOUT });
+export const request = <T>(method: string, path: string, body?: object, timeout = method === 'GET' ? READ_TIMEOUT : WRITE_TIMEOUT) =>
+  client().call<T>({ name: path, method, path, body }, { patience: 0, timeout });
 
 export const hasStatus = (error: unknown, ...statuses: number[]) => error instanceof Rejected && statuses.includes(error.problem.status);
-
-/** The field that a rejection names. */
-export const rejectedField = (error: unknown) => (error instanceof Rejected ? (error.problem.field ?? undefined) : undefined);
 
 /** The texts of the API begin in lower case and have no full stop. */
 export const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
@@ -147,19 +164,4 @@ export function errorText(error: unknown): string {
   if (error instanceof Unavailable) return causeText(error.detail);
   if (error instanceof OutcomeUnknown) return `The outcome is unknown: check whether this was executed before you send it again. ${causeText(error.detail)}`;
   return error instanceof Error ? error.message : String(error);
-}
-
-/** Shows in `answer` that a request is sent, and then its result or why it was refused. Returns the error if there was one. */
-export async function showOutcome(answer: HTMLElement, send: () => Promise<string>): Promise<unknown> {
-  answer.className = 'answer';
-  answer.textContent = 'Sending…';
-  try {
-    answer.textContent = await send();
-    answer.classList.add('good');
-    return undefined;
-  } catch (error) {
-    answer.textContent = errorText(error);
-    answer.classList.add('bad');
-    return error;
-  }
 }

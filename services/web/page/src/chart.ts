@@ -188,7 +188,8 @@ export class Chart {
     const colours: Record<Side, string> = { buy: colour('--buy'), sell: colour('--sell') };
     const lines = new Map<string, { price: number; side: Side; kind: string; sum: number }>();
     for (const order of this.orders.filter((order) => order.symbol === symbol)) {
-      const { side, price: limit, stopPrice, remainingQuantity } = order;
+      const { side, price: limit, remainingQuantity } = order;
+      const stopPrice = order.triggered ? null : order.stopPrice;
       const kind = stopPrice ? `${isTrailing(order) ? 'trailing' : 'stop'} ${side}` : side;
       for (const [name, at] of [[kind, stopPrice ?? limit], [side === 'buy' ? 'buy stop' : 'stop-loss sell', waitingStopLoss(order)]] as const) {
         if (!at) continue;

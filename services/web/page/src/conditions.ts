@@ -5,6 +5,8 @@ import type { Order, Side } from './api';
 import { find } from './dom';
 import { parsed, typedDecimal } from './format';
 
+export const isStop = ({ orderType }: Order) => orderType === 'stop' || orderType === 'stopLimit';
+
 export const isTrailing = ({ trailingTicks, trailingBasisPoints }: Order) => (trailingTicks ?? trailingBasisPoints) !== undefined;
 
 /** The price of the order's stop-loss, unless it has none or it has triggered. */
@@ -39,11 +41,12 @@ export function firstStop(side: Side, text: string, lastPrice: string | null): B
   return share && lastPrice !== null ? Big(lastPrice).times(side === 'buy' ? share.plus(1) : Big(1).minus(share)) : undefined;
 }
 
-/** What became of a finished order whose stop-loss has triggered and left a rest. */
-export function stopLossEnd({ id, side, stopLossTriggered, cancelReason }: Order, others: Order[]): string | undefined {
-  if (!stopLossTriggered || cancelReason !== 'noLiquidity') return undefined;
+/** What became of a finished order whose stop or stop-loss has triggered and left a rest. */
+export function stopEnd(order: Order, others: Order[]): string | undefined {
+  const { id, side, stopLossTriggered, cancelReason } = order;
+  if (!(stopLossTriggered || isStop(order)) || cancelReason !== 'noLiquidity') return undefined;
   if (others.some(({ predecessorId }) => predecessorId === id)) return 'continued in the auction';
-  return side === 'buy' ? 'cancelled: no offer or no money' : 'cancelled: no bid';
+  return side === 'buy' ? 'triggered, then cancelled: no offer or no money' : 'triggered, then cancelled: no bid';
 }
 
 /** A typed distance for a request. Anything but a whole number stays text, so that the exchange names the field. */

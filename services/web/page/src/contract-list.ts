@@ -1,17 +1,18 @@
 // The contracts in the view Markets: searched and paged by the exchange.
 
-import { errorText, type ContractState, type Instrument } from './api';
+import { errorText, type Instrument } from './api';
 import { listInstruments } from './catalog';
-import { finalText, fullQuestion, STATE_NAMES, stateBadge } from './contracts';
+import { finalText, fullQuestion, instrumentLink, stateBadge } from './contracts';
 import { make } from './dom';
-import { dateTime, price } from './format';
+import { dateTime, price, quantity } from './format';
 import { button, note, panel, table } from './parts';
 
 const PAGE_SIZE = 25;
-const STATES: ContractState[] = ['trading', 'ended', 'announced', 'settled', 'removed'];
+const STATES = { '': 'trading; any for a text', any: 'any, with past ones', trading: 'trading', ended: 'ended', announced: 'result announced', settled: 'settled today', removed: 'settled earlier' };
+const SORTS = { '': 'as listed', volume: 'most traded first', expiry: 'ending first' };
 
 export class ContractList {
-  private readonly filter = { search: '', state: 'trading' };
+  private readonly filter = { search: '', state: '', sort: '' };
   /** The cursor of each page after the first, up to the one that is shown. */
   private cursors: string[] = [];
 
@@ -23,7 +24,9 @@ export class ContractList {
   async panel(): Promise<HTMLElement> {
     const { filter, cursors } = this;
     const [search, after] = [filter.search.trim(), cursors.at(-1)];
-    const query = { kind: 'contract', state: filter.state, limit: String(PAGE_SIZE), ...(search && { search }), ...(after && { after }) };
+    const state = filter.state || (search ? 'any' : 'trading');
+    const states: Record<string, string> = state === 'any' ? { includeRemoved: 'true' } : { state };
+    const query = { kind: 'contract', ...states, limit: String(PAGE_SIZE), ...(filter.sort && { sort: filter.sort }), ...(search && { search }), ...(after && { after }) };
     try {
       const { instruments, next } = await listInstruments(query);
       const turn = (text: string, to: string[]) =>
@@ -31,7 +34,7 @@ export class ContractList {
           this.cursors = to;
           this.redraw();
         }, 'page');
-      const rows = table(['Symbol', 'Description', 'State', 'Trading ends', '>Last price', '>Result'], instruments.map((it) => this.row(it)), 'No contract matches.');
+      const rows = table(['Symbol', 'Description', 'Category', 'State', 'Trading ends', '>Volume', '>Last price', '>Result'], instruments.map((it) => this.row(it)), 'No contract matches.');
       return panel('Contracts', [after && turn('Previous', cursors.slice(0, -1)), next ? turn('Next', [...cursors, next]) : undefined], this.fields(), rows);
     } catch (error) {
       return panel('Contracts', [], this.fields(), note(errorText(error)));
@@ -41,8 +44,9 @@ export class ContractList {
   /** Their values are properties, not attributes, so a refresh keeps the elements and the user's focus. */
   private fields() {
     const search = make('input', { type: 'search', autocomplete: 'off' }) as HTMLInputElement;
-    const state = make('select', {}, ...STATES.map((value) => make('option', { value }, STATE_NAMES[value]))) as HTMLSelectElement;
-    for (const [name, field] of [['search', search], ['state', state]] as const) {
+    const list = (options: Record<string, string>) => make('select', {}, ...Object.entries(options).map(([value, text]) => make('option', { value }, text))) as HTMLSelectElement;
+    const [state, sort] = [list(STATES), list(SORTS)];
+    for (const [name, field] of [['search', search], ['state', state], ['sort', sort]] as const) {
       field.value = this.filter[name];
       field.oninput = () => {
         this.filter[name] = field.value;
@@ -50,14 +54,14 @@ export class ContractList {
         this.redraw();
       };
     }
-    return make('div', { class: 'fields' }, make('label', { class: 'field' }, 'Search', search), make('label', { class: 'field' }, 'State', state));
+    return make('div', { class: 'fields filters' }, make('label', { class: 'field' }, 'Search', search), make('label', { class: 'field' }, 'State', state), make('label', { class: 'field' }, 'Order', sort));
   }
 
   private row(instrument: Instrument) {
     const { symbol, contract, lastPrice } = instrument;
     if (!contract) return [];
-    const link = make('a', { href: '#market' }, symbol);
-    link.onclick = () => this.show(instrument);
-    return [link, fullQuestion(contract), stateBadge(contract.state), dateTime(contract.expiryTime), lastPrice ? price(lastPrice, instrument) : '–', finalText(instrument) ?? '–'];
+    const link = instrumentLink(symbol, () => this.show(instrument));
+    const figures = [quantity(contract.volume), lastPrice ? price(lastPrice, instrument) : '–', finalText(instrument) ?? '–'];
+    return [link, fullQuestion(contract), contract.category, stateBadge(contract.state), dateTime(contract.expiryTime), ...figures];
   }
 }

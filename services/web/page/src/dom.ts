@@ -48,25 +48,21 @@ export function choices<V extends string>(group: Element, names: (readonly [V, s
 }
 
 /** The rows of a list. An unchanged row stays the same element, so that a click on it is not lost when others change. */
-export class Rows<T extends { id: string }> {
+export class Rows<T> {
   private rows = new Map<string, { text: string; row: Element }>();
 
   constructor(
     private readonly list: Element,
+    private readonly keyOf: (item: T) => string,
     private readonly makeRow: (item: T) => Element,
   ) {}
-
-  /** Has every row made again when it is next shown, because something other than its item has changed. */
-  invalidate() {
-    this.rows.clear();
-  }
 
   show(items: T[]) {
     const rows = new Map<string, { text: string; row: Element }>();
     for (const item of items) {
-      const text = JSON.stringify(item);
-      const known = this.rows.get(item.id);
-      rows.set(item.id, known?.text === text ? known : { text, row: this.makeRow(item) });
+      const [key, text] = [this.keyOf(item), JSON.stringify(item)];
+      const known = this.rows.get(key);
+      rows.set(key, known?.text === text ? known : { text, row: this.makeRow(item) });
     }
     this.rows = rows;
     const wanted = [...rows.values()].map(({ row }) => row);

@@ -1,142 +1,175 @@
-// A dialog that is made from a table of fields, and shows a rejection at the field that it names.
+// A dialog that sends one request: its fields, then a review if the request cannot be undone, then the outcome.
 
-import { errorText, rejectedField } from './api';
+import { OutcomeUnknown, userTag } from './api';
 import { make, type Child } from './dom';
-import { typedDecimal, words } from './format';
-import { button, note } from './parts';
+import { ambiguousEntry, clearFaults, faultyField, inFormWords } from './entry';
+import { entries, makeFields, type Field, type Values } from './fields';
+import { actions, button, facts, note } from './parts';
+import type { Attempt, Submission } from './unresolved';
 
-export interface Field {
-  /** As in the request. */
-  name: string;
-  label: string;
-  /** A text if it is left out; a list if there are `options`. `checks` selects any number of them. */
-  kind?: 'decimal' | 'integer' | 'time' | 'password' | 'checks';
-  /** Values of the API, which are shown in words unless a label is given. */
-  options?: (string | readonly [string, string])[];
-  /** Makes it a list of rows with these fields. Empty rows are not sent. */
-  columns?: Field[];
-  value?: string | number | null | string[] | object[];
-  hint?: string;
-  /** It is not sent if it is empty. */
-  isOptional?: boolean;
-  maxLength?: number;
-  /** From what is typed to what is sent. */
-  convert?: (text: string) => unknown;
+/** What the user has entered: the values of the request, and the labels and texts that she saw. */
+export interface Entered {
+  values: Values;
+  shown: [string, string][];
 }
 
-export type Values = Record<string, unknown>;
+export interface Review {
+  content: Child[];
+  /** Values that the review has found out, and that are sent with those of the fields. */
+  added?: Values;
+}
+
+export interface Sending extends Attempt<Entered> {
+  /** Whether an earlier attempt had an unknown outcome. */
+  isRepeated: boolean;
+  /** Stores what a repetition will need as `prepared`. */
+  keep: (prepared: unknown) => void;
+}
 
 export interface Form {
   title: string;
   about?: string;
+  /** Shown above the fields. */
+  content?: Child[];
   fields?: Field[];
   /** The text of the button; the title if it is left out. */
   submit?: string;
   isDangerous?: boolean;
+  /** Describes what the request will do. The user then confirms it, or goes back to the fields. */
+  review?: (values: Values) => Promise<Review>;
+  /** Keeps the request's id until its outcome is known. Without it a repetition could act twice, so an unknown outcome ends the form. */
+  once?: Submission<Entered>;
   /** What it returns takes the place of the fields. Otherwise the dialog closes. */
-  send: (values: Values) => Promise<Child[] | void>;
+  send: (values: Values, sending: Sending) => Promise<Child[] | void>;
 }
 
-interface Control {
-  element: HTMLElement;
-  read: () => unknown;
-}
+type Stage = { name: 'fields' | 'unresolved' | 'done' } | { name: 'review'; entered: Entered };
 
-const labelled = (option: string | readonly [string, string]) => (typeof option === 'string' ? [option, words(option)] : option);
-const readAll = (fields: Field[], controls: Control[]): Values => Object.fromEntries(fields.map(({ name }, at) => [name, controls[at]?.read()]));
+class Dialog {
+  private stage: Stage = { name: 'fields' };
+  private isBusy = false;
+  private readonly user = userTag();
+  private readonly read: () => Values;
+  private readonly fields: HTMLElement;
+  /** Takes the place of the fields in the other stages. */
+  private readonly instead = make('div', { class: 'stage', tabindex: '-1' });
+  private readonly answer = make('p', { id: 'form-error', class: 'answer bad', role: 'alert' });
+  private readonly back = button('Close', () => (this.stage.name === 'review' ? this.enter({ name: 'fields' }) : this.dialog.close()));
+  private readonly confirm = make('button', { type: 'submit', class: 'main' }) as HTMLButtonElement;
+  private readonly buttons = make('div', { class: 'buttons' }, this.back, this.confirm);
+  private readonly form: HTMLFormElement;
+  private readonly dialog: HTMLDialogElement;
 
-function single({ name, label, kind, options, value, isOptional, maxLength, convert }: Field): Control {
-  const choices = options?.map(labelled).map(([value, text]) => make('option', { value }, text));
-  const input = (choices ? make('select', { name }, ...choices) : make('input', { name, spellcheck: 'false', autocapitalize: 'off' })) as HTMLInputElement;
-  if (kind === 'decimal') input.inputMode = 'decimal';
-  if (kind === 'integer') Object.assign(input, { type: 'number', min: '0' });
-  if (kind === 'time' || kind === 'password') input.type = kind === 'time' ? 'datetime-local' : kind;
-  if (maxLength) input.maxLength = maxLength;
-  if (value !== undefined && value !== null) input.value = String(value);
-  input.required = !isOptional;
-  const read = () => {
-    const text = input.value.trim();
-    if (!text) return undefined;
-    if (convert) return convert(text);
-    if (kind === 'time') return new Date(text).getTime();
-    return kind === 'integer' ? Number(text) : kind === 'decimal' ? typedDecimal(text) : text;
-  };
-  return { element: make('label', { class: 'field' }, label, input), read };
-}
+  constructor(private readonly terms: Form) {
+    const { title, about, content = [], fields = [], isDangerous, once } = terms;
+    const { groups, read } = makeFields(fields);
+    this.read = read;
+    this.fields = make('div', { class: 'stage' }, about && note(about), ...content, ...groups);
+    this.back.className = 'second';
+    const attributes = { autocomplete: 'off', 'data-side': isDangerous ? 'sell' : 'buy' };
+    this.form = make('form', attributes, make('h2', { id: 'form-title' }, title), this.fields, this.instead, this.buttons) as HTMLFormElement;
+    this.dialog = make('dialog', { class: 'form', 'aria-labelledby': 'form-title' }, this.form) as HTMLDialogElement;
+    this.form.addEventListener('submit', (event) => {
+      event.preventDefault();
+      void this.submit();
+    });
+    this.dialog.addEventListener('close', () => this.dialog.open || this.dialog.remove());
+    if (once?.unresolved) this.offerRepetition(once);
+    else this.enter({ name: 'fields' });
+  }
 
-function checks({ name, label, options = [], value }: Field): Control {
-  const boxes = options.map(labelled).map(([option, text]) => {
-    const input = make('input', { type: 'checkbox', name, value: option }) as HTMLInputElement;
-    input.checked = Array.isArray(value) && value.some((checked) => checked === option);
-    return make('label', { class: 'check' }, input, make('span', {}, text));
-  });
-  const element = make('fieldset', {}, make('legend', {}, label), make('div', { class: 'checks' }, ...boxes));
-  const read = () => [...element.querySelectorAll<HTMLInputElement>(':checked')].map((input) => input.value);
-  return { element, read: () => (read().length > 0 ? read() : undefined) };
-}
+  show() {
+    document.body.appendChild(this.dialog).showModal();
+  }
 
-function rows({ label, columns = [], value }: Field): Control {
-  const all: Control[][] = [];
-  const list = make('div', { class: 'field-rows' });
-  const add = (values: Values = {}) => {
-    const controls = columns.map((column) => single({ ...column, isOptional: true, value: values[column.name] as string | undefined }));
-    all.push(controls);
-    list.append(make('div', { class: 'fields' }, ...controls.map(({ element }) => element)));
-  };
-  for (const values of Array.isArray(value) ? value : [{}]) add(values as Values);
-  const read = () => all.map((controls) => readAll(columns, controls)).filter((row) => Object.values(row).some((cell) => cell !== undefined));
-  const element = make('fieldset', {}, make('legend', {}, label), list, make('div', { class: 'actions' }, button('Add a row', () => add(), `to ${label}`)));
-  return { element, read: () => (read().length > 0 ? read() : undefined) };
-}
+  private enter(stage: Stage, ...content: Child[]) {
+    const { title, submit = title, review } = this.terms;
+    const { name } = (this.stage = stage);
+    this.form.dataset.stage = name;
+    // The browser would refuse to submit because of a required field that is hidden.
+    this.fields.hidden = this.form.noValidate = name !== 'fields';
+    this.instead.replaceChildren(...content.filter((child) => child !== undefined));
+    this.answer.remove();
+    this.back.textContent = name === 'review' ? 'Back' : 'Close';
+    this.confirm.textContent = name === 'unresolved' ? 'Send again' : name === 'fields' && review ? 'Continue' : submit;
+    if (name === 'done') this.buttons.replaceWith(this.back);
+    // The focus leaves the button, so that a second Enter does not confirm what the user has not read.
+    if (name !== 'fields') (name === 'done' ? this.back : this.instead).focus();
+  }
 
-export function ask({ title, about, fields = [], submit = title, isDangerous, send }: Form) {
-  const controls = fields.map((field) => (field.columns ? rows : field.kind === 'checks' ? checks : single)(field));
-  const groups = fields.map(({ hint }, at) => make('div', { class: 'group' }, controls[at]?.element, hint ? note(hint) : undefined));
-  const answer = make('p', { id: 'form-error', class: 'answer bad', role: 'alert' });
-  const [heading, close] = [make('h2', { id: 'form-title' }, title), button('Close', () => dialog.close())];
-  close.className = 'second';
-  const confirm = make('button', { type: 'submit', class: 'main' }, submit) as HTMLButtonElement;
-  const buttons = make('div', { class: 'buttons' }, close, confirm);
-  const form = make('form', { autocomplete: 'off', 'data-side': isDangerous ? 'sell' : 'buy' }, heading, about && note(about), ...groups, buttons);
-  const dialog = make('dialog', { class: 'form', 'aria-labelledby': 'form-title' }, form) as HTMLDialogElement;
-  let isSending = false;
+  /** The fields stay locked, since a changed request under a new id could be executed besides the earlier one. */
+  private offerRepetition(once: Submission<Entered>) {
+    const abandon = button('I have checked: start anew', () => {
+      if (this.isBusy) return;
+      once.resolve();
+      this.enter({ name: 'fields' });
+    });
+    this.enter({ name: 'unresolved' }, make('p', {}, 'You have sent this, and it may have been executed.'), facts(once.unresolved?.body.shown ?? []), actions(abandon));
+  }
 
-  function reject(error: unknown) {
-    const named = rejectedField(error);
-    const own = fields.findIndex(({ name }) => name === named);
-    const group = groups[own >= 0 ? own : fields.findIndex(({ columns }) => columns?.some(({ name }) => name === named))];
-    answer.textContent = errorText(error);
-    if (!group) return buttons.before(answer);
-    group.append(answer);
-    const input = group.querySelector<HTMLElement>(`[name="${CSS.escape(named ?? '')}"]`) ?? group.querySelector('input');
+  private async submit() {
+    if (this.isBusy || this.stage.name === 'done') return;
+    this.answer.remove();
+    clearFaults(this.form);
+    this.isBusy = this.confirm.disabled = true;
+    try {
+      await this.advance();
+    } catch (error) {
+      this.reject(error);
+    } finally {
+      this.isBusy = this.confirm.disabled = false;
+    }
+  }
+
+  private async advance() {
+    const { stage, terms } = this;
+    const earlier = terms.once?.unresolved;
+    if (earlier) return this.send(earlier.body);
+    if (stage.name === 'review') return this.send(stage.entered);
+    // Another dialog of this form has learnt the outcome meanwhile.
+    if (stage.name === 'unresolved') return this.enter({ name: 'fields' });
+    const ambiguous = ambiguousEntry(this.form);
+    if (ambiguous) throw ambiguous;
+    const [values, shown] = [this.read(), entries(this.form)];
+    if (!terms.review) return this.send({ values, shown });
+    const { content, added } = await terms.review(values);
+    this.enter({ name: 'review', entered: { values: { ...values, ...added }, shown } }, ...content);
+  }
+
+  private async send(entered: Entered) {
+    const { once, send } = this.terms;
+    const isRepeated = once?.unresolved !== undefined;
+    const result = await (once
+      ? once.send(entered, (attempt, keep) => send(attempt.body.values, { ...attempt, isRepeated, keep }))
+      : send(entered.values, { id: '', body: entered, isRepeated, keep: () => {} }));
+    this.enter({ name: 'done' }, ...(result ?? []));
+    if (result) this.reopen();
+    else this.dialog.close();
+  }
+
+  private reject(error: unknown) {
+    const { once, review } = this.terms;
+    const text = inFormWords(this.form, error);
+    if (once?.unresolved) this.offerRepetition(once);
+    else this.enter({ name: error instanceof OutcomeUnknown && !(review && this.stage.name === 'fields') ? 'done' : 'fields' });
+    this.answer.textContent = text;
+    const input = this.stage.name === 'fields' ? faultyField(this.form, error) : undefined;
+    const group = input?.closest('.group');
+    if (group) group.append(this.answer);
+    else this.instead.after(this.answer);
+    this.reopen();
     input?.setAttribute('aria-invalid', 'true');
-    input?.setAttribute('aria-errormessage', answer.id);
+    input?.setAttribute('aria-errormessage', this.answer.id);
     input?.focus();
   }
 
-  form.addEventListener('submit', async (event) => {
-    event.preventDefault();
-    if (isSending) return;
-    answer.remove();
-    for (const input of form.querySelectorAll('[aria-invalid]')) input.removeAttribute('aria-invalid');
-    isSending = confirm.disabled = true;
-    try {
-      const result = await send(readAll(fields, controls));
-      if (!result) return dialog.close();
-      form.replaceChildren(heading, ...result.filter((child) => child !== undefined), close);
-      close.focus();
-    } catch (error) {
-      reject(error);
-    } finally {
-      isSending = confirm.disabled = false;
-      // A secret or a rejection must be seen even if the dialog was closed meanwhile.
-      if (!dialog.isConnected && (form.contains(answer) || !form.contains(confirm))) show();
-    }
-  });
-  dialog.addEventListener('close', () => dialog.remove());
-  const show = () => document.body.appendChild(dialog).showModal();
-  show();
+  /** A secret or a rejection must be seen even if the dialog was closed meanwhile, though not by the tab's next user. */
+  private reopen() {
+    if (!this.dialog.open && this.user === userTag()) this.show();
+  }
 }
+
+export const ask = (form: Form) => new Dialog(form).show();
 
 /** A token or a password that the exchange shows once. */
 export const secret = (what: string, text: string): Child[] => [

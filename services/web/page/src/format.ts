@@ -16,6 +16,12 @@ export function decimal(text: string, least = 2): string {
 /** Digits beyond the tick are shown if there are any, since orders keep their prices when the tick changes. */
 export const price = (text: string, instrument: Instrument) => decimal(text.replace(new RegExp(`(\\.\\d{${instrument.priceDecimals}})\\d+`), '$1'), digits(instrument));
 
+/** An average price, rounded to the decimals that prices have. */
+export const average = (text: Big.BigSource, decimals: number) => Big(text).toFixed(decimals, Big.roundHalfUp);
+
+/** The number of decimals that an amount of the API is written with. */
+export const decimalsOf = (text: string) => text.split('.')[1]?.length ?? 0;
+
 /** Multiplies by a power of ten without rounding. What is no number stays as it is, and the exchange rejects it. */
 export function movePoint(text: string, places: number): string {
   const [, sign, whole, fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
@@ -44,12 +50,20 @@ export const parsed = (text: string) => (/^\d+(\.\d+)?$/.test(text) ? Big(text) 
 const hasDecimalComma = (0.5).toLocaleString().includes(',');
 
 /**
- * A typed number as the API reads it. A phone's keyboard has only the separator of its region, which can be a comma. Where that may
- * separate thousands instead, the text stays as it is, and the exchange rejects it.
+ * What is wrong with a typed number whose separator may divide either thousands or decimals. The page writes thousands with a comma
+ * everywhere, and regions with a decimal comma write them with a point.
  */
+export function ambiguity(typed: string): string | undefined {
+  const [text, whole, separator, rest = ''] = /^([1-9]\d{0,2})([.,])(\d{3})$/.exec(typed.trim()) ?? [];
+  if (!text || (separator === '.' && !hasDecimalComma)) return undefined;
+  const fraction = rest.endsWith('0') ? rest.replace(/0+$/, '') : `${rest}0`;
+  return `is ambiguous as ${text}: write ${whole}${rest} or ${whole}${fraction && `${hasDecimalComma ? ',' : '.'}${fraction}`}`;
+}
+
+/** A typed number as the API reads it. A phone's keyboard has only the separator of its region, which can be a comma. */
 export function typedDecimal(typed: string): string {
   const text = typed.trim();
-  if (!hasDecimalComma && /^[1-9]\d{0,2},\d{3}$/.test(text)) return text;
+  if (ambiguity(text)) return text;
   return text.replace(/^(\d*)[.,](\d*)$/, (_, whole: string, fraction: string) => `${whole || '0'}${fraction && `.${fraction}`}`);
 }
 
@@ -63,8 +77,20 @@ export const exactMoney = (text: string, currency: string) => `${decimal(text)} 
 
 export const clock = (time: number) => new Date(time).toLocaleTimeString('en-GB');
 
-/** In local time, as in `2030-01-31 17:05:00`. */
-export const dateTime = (time: number) => new Date(time).toLocaleString('sv-SE');
+/** The browser's time zone at that time, as in `UTC+5:30`. */
+export function timeZone(time = Date.now()): string {
+  const ahead = -new Date(time).getTimezoneOffset();
+  const [hours, minutes] = [Math.floor(Math.abs(ahead) / 60), Math.abs(ahead) % 60];
+  return ahead === 0 ? 'UTC' : `UTC${ahead > 0 ? '+' : '−'}${hours}${minutes > 0 ? `:${minutes}` : ''}`;
+}
+
+/** In local time, as in `2030-01-31 17:05:00 UTC+1`. */
+export const dateTime = (time: number) => `${new Date(time).toLocaleString('sv-SE')} ${timeZone(time)}`;
+
+/** As in `31 Jan`. */
+export const day = (time: number) => new Date(time).toLocaleDateString('en-GB', { day: 'numeric', month: 'short' });
+
+export const isToday = (time: number) => new Date(time).toDateString() === new Date().toDateString();
 
 export function duration(micros: number): string {
   if (micros < 1_000) return `${micros} µs`;

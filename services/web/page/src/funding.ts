@@ -1,11 +1,13 @@
 // Deposits and withdrawals through the exchange's payment service.
 
-import { client, hasStatus, newId, request, type Balance, type NewWithdrawal } from './api';
+import type { Account } from './account';
+import { client, hasStatus, request, type NewWithdrawal } from './api';
 import { make } from './dom';
-import { ask, type Field, type Values } from './form';
+import type { Field } from './fields';
+import { ask, type Form } from './form';
 import { dateTime, decimal } from './format';
 import { badge, button, panel, table } from './parts';
-import { sendOnce } from './unresolved';
+import { Submission } from './unresolved';
 
 type Kind = 'deposits' | 'withdrawals';
 
@@ -57,15 +59,13 @@ async function pay(kind: Kind, account: string, body: NewWithdrawal): Promise<st
 
 function start(kind: Kind, account: string, currencies: string[], redraw: () => void) {
   const isDeposit = kind === 'deposits';
-  // With one id for the dialog, a second click after a timeout moves no money twice, even with another amount.
-  const id = newId();
   const fields: Field[] = [{ name: 'amount', label: 'Amount', kind: 'decimal' }, { name: 'currency', label: 'Currency', options: currencies.map((code) => [code, code] as const) }];
-  const send = async (values: Values) => {
-    await sendOnce(kind, { account, ...values }, ({ idempotencyKey }) => pay(kind, account, { ...values, id: idempotencyKey } as NewWithdrawal), id);
+  const send: Form['send'] = async (values, { id }) => {
+    await pay(kind, account, { ...values, id } as NewWithdrawal);
     redraw();
   };
   const about = isDeposit ? 'You pay on the page of the payment provider.' : 'The money is paid to your bank account.';
-  ask({ title: isDeposit ? 'Deposit' : 'Withdraw', submit: isDeposit ? 'Continue' : 'Withdraw', about, fields, send });
+  ask({ title: isDeposit ? 'Deposit' : 'Withdraw', submit: isDeposit ? 'Continue' : 'Withdraw', about, fields, send, once: new Submission(kind) });
 }
 
 function onboard() {
@@ -84,15 +84,16 @@ async function row({ kind, id, time }: Started) {
 }
 
 /** Nothing if the exchange has no payment service. `quotes` are the currencies that its instruments are paid in. */
-export async function funding(balances: Balance[], quotes: string[], redraw: () => void): Promise<HTMLElement | undefined> {
+export async function funding(user: Account, quotes: string[], redraw: () => void): Promise<HTMLElement | undefined> {
   const state = await request<{ account: string; canWithdraw: boolean }>('GET', '/v1/funding').catch(ifMissing);
   if (!state) return undefined;
   const { account, canWithdraw } = state;
-  const currencies = [...new Set([...quotes, ...balances.map(({ currency }) => currency)])];
+  const currencies = [...new Set([...quotes, ...(user.holdings?.balances ?? []).map(({ currency }) => currency)])];
   const rows = (await Promise.all(started(account).map(row))).flat();
+  const withdraw = canWithdraw ? button('Withdraw', () => start('withdrawals', account, currencies, redraw)) : button('Set up withdrawals', onboard);
   const buttons = [
-    button('Deposit', () => start('deposits', account, currencies, redraw)),
-    canWithdraw ? button('Withdraw', () => start('withdrawals', account, currencies, redraw)) : button('Set up withdrawals', onboard),
+    user.may('transfer', 'withdraw', 'manage') ? button('Deposit', () => start('deposits', account, currencies, redraw)) : undefined,
+    user.may('withdraw') ? withdraw : undefined,
   ];
   return panel('Deposits and withdrawals', buttons, table(['Type', 'Time', '>Amount', 'Status', 'Details'], rows, 'Those that you start in this browser appear here.'));
 }

@@ -1,6 +1,6 @@
 // API keys, as their owners and operators see them.
 
-import type { Field } from './form';
+import type { Field } from './fields';
 import { dateTime } from './format';
 import { actions, badge, button, table } from './parts';
 

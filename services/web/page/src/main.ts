@@ -1,22 +1,24 @@
 // The page: the selected instrument, and the data for each part.
 
 import { Account } from './account';
-import type { ContractState, Instrument } from './api';
+import { Rejected, type ContractState, type Instrument } from './api';
 import { Book, type BookUpdate } from './book';
-import { featuredInstruments, listInstruments } from './catalog';
+import { featuredInstruments, findInstrument, listInstruments } from './catalog';
 import { Chart } from './chart';
 import { Cluster } from './cluster';
 import { ContractList } from './contract-list';
 import { contractBanner } from './contracts';
 import { choices, find, oncePerFrame } from './dom';
-import { digits } from './format';
+import { ignoreDoubleClicks } from './entry';
+import { digits, timeZone } from './format';
+import { showFreshness } from './freshness';
 import { markets } from './markets';
 import { Orders } from './orders';
 import { keepDrawn, patch } from './parts';
 import { phaseNotice } from './phases';
 import { portfolio } from './portfolio';
 import { Positions } from './positions';
-import { Stream, type Connection, type Message } from './stream';
+import { Stream, type Message } from './stream';
 import { TickerLine } from './ticker';
 import { Ticket } from './ticket';
 import { RecentTrades, type TradeUpdate } from './trades';
@@ -28,18 +30,11 @@ const SHOWN_POSITIONS = 10;
 const trading = document.documentElement.dataset.trading !== undefined;
 document.body.classList.toggle('watching', !trading);
 
-function connectionText(connection: Connection, age: number): string {
-  if (connection === 'live') return 'live';
-  if (connection === 'behind') return 'this server is catching up';
-  return age < 2 ? 'connecting…' : `no data for ${age} s`;
-}
+find('#zone').textContent = `Times are in ${timeZone()}.`;
+ignoreDoubleClicks();
 
 const stream = new Stream((connection, age) => {
-  const shown = find('#connection');
-  const text = connectionText(connection, age);
-  if (shown.textContent === text) return;
-  shown.className = `connection ${connection}`;
-  shown.textContent = text;
+  showFreshness(connection, age);
   ticket?.setLive(connection === 'live');
 });
 
@@ -51,26 +46,36 @@ let subscriptions: (() => void)[] = [];
 let press = (_symbol: string) => {};
 /** Whether a contract has been seen. Until then, the page neither shows nor requests anything about positions. */
 let hasContracts = false;
+/** The symbol in the address, until that instrument is shown or turns out not to exist. */
+let addressed = new URLSearchParams(location.search).get('symbol');
 const contractStates = new Map<string, ContractState>();
 
 const drawContract = oncePerFrame(() => {
-  patch(find('#contract'), contractBanner(shown, positions.paid(shown?.symbol)));
+  patch(find('#contract'), contractBanner(shown, positions.settlementOf(shown?.symbol)));
   patch(find('#positions'), positions.panel(SHOWN_POSITIONS, shown?.symbol));
 });
-const positions: Positions = new Positions(stream, contractStates, select, () => {
+const positions: Positions = new Positions(stream, (symbol) => contractStates.get(symbol), () => account.may('trade'), select, () => {
   drawContract();
   if (document.body.dataset.view === 'account') void drawSheet();
 });
 const followPositions = () => positions.follow(hasContracts ? account.token : undefined);
 
-const account: Account = new Account(stream, () => {
+function showAccount() {
   followPositions();
   ticket?.update();
   orders?.update();
   wallet?.update();
   chart.showOwn(account.open, account.fills);
-});
-const ticket = trading ? new Ticket(account) : undefined;
+}
+
+/** The next user of this tab must see nothing of the previous one. */
+function resetForUser() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  for (const part of [ticket, orders, wallet]) part?.reset();
+}
+
+const account: Account = new Account(stream, showAccount, resetForUser);
+const ticket: Ticket | undefined = trading ? new Ticket(account) : undefined;
 const orders = trading ? new Orders(account) : undefined;
 const wallet = trading ? new Wallet(stream, account) : undefined;
 const ticker = new TickerLine(stream, (last) => ticket?.setLastPrice(last));
@@ -113,6 +118,8 @@ function show(instrument: Instrument) {
   loads += 1;
   const { symbol } = instrument;
   press(symbol);
+  history.replaceState(null, '', `?${new URLSearchParams({ symbol })}${location.hash}`);
+  orders?.reset();
   subscriptions.forEach((unsubscribe) => unsubscribe());
   book.show(instrument);
   trades.show(instrument);
@@ -125,13 +132,39 @@ function show(instrument: Instrument) {
     stream.subscribe<BookUpdate>({ subscribe: 'book', symbol }, (update) => book.update(update)),
     stream.subscribe<TradeUpdate>({ subscribe: 'trades', symbol }, (update) => trades.update(update)),
   ];
+  if (instrument.contract && !instrument.contract.clarifications) void loadInstruments();
 }
 
 /** Follows listings, delistings and changed terms. A cluster without instruments is a wallet until it gets one. */
 async function loadInstruments() {
   const own = ++loads;
-  const loaded = await featuredInstruments(shown).catch(() => undefined);
-  if (loaded && own === loads) offer(loaded);
+  try {
+    const wanted = addressed ? await addressedInstrument(addressed) : undefined;
+    const loaded = await featuredInstruments(wanted ?? shown);
+    if (own !== loads) return;
+    addressed = null;
+    offer(loaded, wanted);
+  } catch {
+    // The next poll tries again, and the connection's state tells the user meanwhile.
+  }
+}
+
+/** An address can outlive its instrument, and the page then begins with the first one. */
+async function addressedInstrument(symbol: string): Promise<Instrument | undefined> {
+  try {
+    return (await listInstruments({ symbol })).instruments[0];
+  } catch (error) {
+    if (error instanceof Rejected) return undefined;
+    throw error;
+  }
+}
+
+/** The channel of phases does not tell of contracts that were settled on earlier days, which their holders still look for. */
+async function lookForPastContracts() {
+  const found = await listInstruments({ kind: 'contract', includeRemoved: 'true', limit: '1' }).catch(() => undefined);
+  if (!found) return void setTimeout(lookForPastContracts, 5_000);
+  hasContracts ||= found.instruments.length > 0;
+  followPositions();
 }
 
 /** Offers these instruments at the top of the page. */
@@ -161,13 +194,13 @@ function open(instrument: Instrument) {
 }
 
 async function select(symbol: string) {
-  const found = instruments.find((listed) => listed.symbol === symbol) ?? (await listInstruments({ symbol }).catch(() => undefined))?.instruments[0];
+  const found = instruments.find((listed) => listed.symbol === symbol) ?? (await findInstrument(symbol));
   if (found) open(found);
 }
 
 /** No channel reports changed terms, or money from a deposit. A node that is catching up does not answer, and is asked again soon. */
 async function poll() {
-  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load(), account.loadTrailingStops(), positions.load()]);
+  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load(), account.loadStops(), positions.load()]);
   setTimeout(poll, shown ? 5_000 : 1_000);
 }
 
@@ -226,4 +259,5 @@ find('.views').addEventListener('click', (event) => {
 });
 addEventListener('hashchange', view);
 view();
+void lookForPastContracts();
 void poll().then(drawSheet);

@@ -1,6 +1,7 @@
 // The list of all markets except contracts, with their last 24 hours.
 
 import { request, type Instrument } from './api';
+import { instrumentLink } from './contracts';
 import { make } from './dom';
 import { price, quantity } from './format';
 import { panel, table } from './parts';
@@ -12,8 +13,7 @@ export async function markets(instruments: Instrument[], select: (symbol: string
   const tickers = new Map(result?.tickers.map((ticker) => [ticker.symbol, ticker]));
   const rows = instruments.map((instrument) => {
     const { last, bid, ask, changePercent = null, volume, phase = instrument.phase } = tickers.get(instrument.symbol) ?? {};
-    const link = make('a', { href: '#market' }, instrument.symbol);
-    link.onclick = () => select(instrument.symbol);
+    const link = instrumentLink(instrument.symbol, select);
     const shown = (text: string | null | undefined) => (text ? price(text, instrument) : '–');
     const change = changePercent === null ? '–' : make('span', { class: `change ${Number(changePercent) >= 0 ? 'up' : 'down'}` }, changeText(changePercent));
     return [link, phaseBadge(phase), shown(last), change, shown(bid?.[0]), shown(ask?.[0]), volume ? quantity(volume) : '–'];

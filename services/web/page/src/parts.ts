@@ -1,6 +1,7 @@
 // Panels, tables and buttons for views that are drawn whole from their data, and `patch`, which puts them on the page.
 
 import { make, type Child } from './dom';
+import { clock, dateTime, day, isToday } from './format';
 
 /** `label` tells screen readers which row the button is for. */
 export function button(text: string, onClick: () => void, label?: string): HTMLElement {
@@ -16,6 +17,12 @@ export const note = (text: string) => make('p', { class: 'note' }, text);
 export const badge = (text: string, kind: 'good' | 'warning' | 'bad' | 'plain') => make('span', { class: 'badge', 'data-kind': kind }, text);
 
 export const lines = (texts: Child[]) => make('div', {}, ...texts.map((text) => make('div', {}, text)));
+
+/** Names with their values. */
+export const facts = (all: [string, Child][]) => make('dl', { class: 'sums' }, ...all.flatMap(([name, value]) => [make('dt', {}, name), make('dd', {}, value)]));
+
+/** For narrow columns: the time of day, with the day unless that is today. Its title has the year and the time zone. */
+export const shortTime = (time: number) => make('time', { title: dateTime(time) }, isToday(time) ? clock(time) : `${day(time)} ${clock(time)}`);
 
 export const panel = (title: string, buttons: Child[], ...content: Child[]) =>
   make('section', { class: 'panel', 'aria-label': title }, make('div', { class: 'head' }, make('h2', {}, title), actions(...buttons)), ...content);

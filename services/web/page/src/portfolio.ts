@@ -3,8 +3,9 @@
 import Big from 'big.js';
 import type { Account } from './account';
 import { errorText, request, type Holdings, type Instrument } from './api';
-import { ask, secret, type Values } from './form';
-import { decimal, money } from './format';
+import type { Values } from './fields';
+import { ask, secret } from './form';
+import { decimal, decimalsOf, money } from './format';
 import { funding } from './funding';
 import { keyFields, keyTable, REVOKING, type Key } from './keys';
 import { button, note, panel, table } from './parts';
@@ -20,7 +21,7 @@ function holdingRows({ id, balances, positions }: Holdings, instruments: Instrum
     return [currency, id, decimal(available), decimal(withheld), value(Big(available).plus(withheld), ({ base }) => base === currency)];
   });
   const shares = positions.map(({ symbol, quantity, withheld }) => {
-    const available = Big(quantity).minus(withheld).toFixed(quantity.split('.')[1]?.length ?? 0);
+    const available = Big(quantity).minus(withheld).toFixed(decimalsOf(quantity));
     return [symbol, id, decimal(available), decimal(withheld), value(Big(quantity), (instrument) => instrument.symbol === symbol)];
   });
   return [...assets, ...shares];
@@ -43,25 +44,25 @@ async function keys(redraw: () => void): Promise<HTMLElement> {
 export async function portfolio(account: Account, positions: Positions, instruments: Instrument[], redraw: () => void): Promise<Node[]> {
   if (!account.isSignedIn) {
     const send = async ({ token }: Values) => {
-      account.enter(String(token));
+      await account.signIn(String(token));
       redraw();
     };
     const signIn = () => ask({ title: 'Sign in', about: 'The token stays in this tab.', fields: [{ name: 'token', label: 'API token', kind: 'password' }], send });
-    return [panel('Portfolio', [button('Sign in', signIn)], note('Sign in to see what you hold.'))];
+    return [panel('Portfolio', [button('Sign in', signIn)], note(`${account.rejection} Sign in to see what you hold.`.trim()))];
   }
   await account.load();
   const signOut = () => {
-    account.enter(undefined);
+    account.signOut();
     redraw();
   };
   const rows = account.accounts.flatMap((holdings) => holdingRows(holdings, instruments));
   const held = panel('Portfolio', [button('Sign out', signOut)], table(['Asset', 'Account', '>Available', '>Reserved', '>Value'], rows, 'You hold nothing yet.'));
   const currencies = instruments.flatMap(({ currency }) => currency ?? []);
   const others = await Promise.all([
-    funding(account.holdings?.balances ?? [], currencies, redraw).catch(failed('Deposits and withdrawals')),
+    funding(account, currencies, redraw).catch(failed('Deposits and withdrawals')),
     keys(redraw).catch(failed('API keys')),
   ]);
-  return [held, ...positions.panel(), ...positions.paymentsPanel(), ...others.filter((part) => part !== undefined)];
+  return [held, ...positions.panel(), ...positions.historyPanels(), ...others.filter((part) => part !== undefined)];
 }
 
 const failed = (title: string) => (error: unknown) => panel(title, [], note(errorText(error)));

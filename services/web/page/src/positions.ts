@@ -1,28 +1,32 @@
-// The user's positions in contracts and the payments at their settlement: kept, shown and closed.
+// The user's positions in contracts, open and closed: kept and shown.
 
 import Big from 'big.js';
-import { client, request, showOutcome, type ContractState, type NewOrder } from './api';
-import { otherOutcome } from './contracts';
+import { request, type ContractState } from './api';
+import { askToClose } from './closing';
+import { instrumentLink } from './contracts';
 import { make } from './dom';
-import { dateTime, decimal, exactMoney, quantity } from './format';
+import { dateTime, exactMoney, quantity } from './format';
+import { POSITION_TITLES, positionCells, signed, type Position } from './holding';
 import { actions, button, note, panel, table } from './parts';
 import type { Message, Stream } from './stream';
-import { sendOnce } from './unresolved';
 
-interface Position {
+/** A position, or a part of one, that a fill or a settlement has closed. */
+interface Closed {
+  time: number;
   account: string;
   symbol: string;
-  currency: string;
+  question: string;
+  outcome: string | null;
+  side: 'yes' | 'no';
+  closedBy: 'trade' | 'settlement' | 'void';
   quantity: string;
-  entryPrice: string | null;
+  currency: string;
   cost: string;
-  maxPayout: string;
-  realized: string;
-  unrealized: string;
-  settlement?: { paid: string };
+  payment: string;
+  result: string;
 }
 
-/** A movement of the type `settlement`. */
+/** A movement of the type `settlement`. Settlements before rules 11 are known only from these, and a loss has none. */
 interface Payment {
   account: string;
   symbol: string;
@@ -33,37 +37,27 @@ interface Payment {
 
 /** The most positions that are requested: one page of the API. */
 const MAX_POSITIONS = 1_000;
-/** The most payments that are kept. */
-const MAX_PAYMENTS = 100;
+/** The most closed positions and payments that are shown. */
+const MAX_PAST = 100;
 
-const signed = (amount: string, currency: string) =>
-  Big(amount).eq(0) ? exactMoney(amount, currency) : make('span', { class: `change ${Big(amount).gt(0) ? 'up' : 'down'}` }, `${Big(amount).gt(0) ? '+' : '−'}${exactMoney(amount.replace('-', ''), currency)}`);
-
-/** The size in words, and the entry price of what is held. Only in a question is the largest payment equal to the quantity. */
-function held({ quantity: size, maxPayout, entryPrice }: Position): [string, string] {
-  const [units, isLong] = [Big(size).abs(), Big(size).gt(0)];
-  const entry = entryPrice ?? '0';
-  if (!units.eq(maxPayout)) return [`${quantity(units)} ${isLong ? 'long' : 'short'}`, decimal(entry)];
-  return isLong ? [`${quantity(units)} Yes`, decimal(entry)] : [`${quantity(units)} No`, decimal(otherOutcome(entry, entry.split('.')[1]?.length))];
-}
+const load = <T>(path: string) => request<T>('GET', path).catch(() => undefined);
 
 export class Positions {
   private open: Position[] = [];
   private hasMore = false;
   /** The newest first. */
+  private closed: Closed[] = [];
   private payments: Payment[] = [];
-  private lacksPayments = false;
+  private lacksPast = false;
   private token?: string;
   private unsubscribe = () => {};
   private isLoading = false;
   private isOutdated = false;
-  private isClosing = false;
-  /** Holds the outcome of the last press of Close. Views are drawn whole, so they get copies of it. */
-  private readonly answer = make('p', { class: 'answer', role: 'status' });
 
   constructor(
     private readonly stream: Stream,
-    private readonly states: ReadonlyMap<string, ContractState>,
+    private readonly stateOf: (symbol: string) => ContractState | undefined,
+    private readonly mayTrade: () => boolean,
     private readonly select: (symbol: string) => void,
     private readonly onChange: () => void,
   ) {}
@@ -74,14 +68,18 @@ export class Positions {
     this.token = token;
     this.unsubscribe();
     this.unsubscribe = () => {};
-    [this.open, this.payments, this.answer.textContent] = [[], [], ''];
+    [this.open, this.closed, this.payments] = [[], [], []];
     this.onChange();
     if (!token) return;
     this.unsubscribe = this.stream.subscribe<Message & { positions: Position[] }>({ subscribe: 'positions', token }, ({ after, positions }) => {
-      this.lacksPayments ||= after === undefined;
-      this.addPayments(positions.flatMap(({ account, symbol, currency, settlement }) => (settlement ? { account, symbol, asset: currency, amount: settlement.paid, time: Date.now() } : [])));
+      this.lacksPast ||= after === undefined || positions.some((position) => this.hasShrunk(position));
       void this.load();
     });
+  }
+
+  private hasShrunk({ account, symbol, quantity: size }: Position): boolean {
+    const before = this.open.find((known) => known.account === account && known.symbol === symbol);
+    return !before || Big(size).minus(before.quantity).times(before.quantity).lte(0);
   }
 
   /** Requests the positions, whose results move with the last price without a message. Changes that come meanwhile cause one further request. */
@@ -90,71 +88,70 @@ export class Positions {
     if (this.isLoading) return;
     this.isLoading = true;
     while (this.isOutdated && this.token) {
-      this.isOutdated = false;
-      const token: string = this.token;
-      const [page, history] = await Promise.all([
-        request<{ positions: Position[]; next: string | null }>('GET', `/v1/position?limit=${MAX_POSITIONS}`).catch(() => undefined),
-        this.lacksPayments ? request<{ movements: Payment[] }>('GET', `/v1/movement?type=settlement&limit=${MAX_PAYMENTS}`).catch(() => undefined) : undefined,
+      const [token, lacksPast]: [string, boolean] = [this.token, this.lacksPast];
+      this.isOutdated = this.lacksPast = false;
+      const [page, closed, paid] = await Promise.all([
+        load<{ positions: Position[]; next: string | null }>(`/v1/position?limit=${MAX_POSITIONS}`),
+        lacksPast ? load<{ positions: Closed[] }>(`/v1/position/closed?limit=${MAX_PAST}`) : undefined,
+        lacksPast ? load<{ movements: Payment[] }>(`/v1/movement?type=settlement&limit=${MAX_PAST}`) : undefined,
       ]);
       if (token !== this.token) continue;
       if (page) [this.open, this.hasMore] = [page.positions, Boolean(page.next)];
-      if (history) this.lacksPayments = false;
-      this.addPayments(history?.movements ?? []);
+      if (closed && paid) [this.closed, this.payments] = [closed.positions, paid.movements];
+      else this.lacksPast ||= lacksPast;
       this.onChange();
     }
     this.isLoading = false;
   }
 
-  private addPayments(added: Payment[]) {
-    const unique = new Map([...this.payments, ...added].map((payment) => [`${payment.symbol} ${payment.account}`, payment]));
-    this.payments = [...unique.values()].sort((one, other) => other.time - one.time).slice(0, MAX_PAYMENTS);
+  /** The payments that the closed positions do not show. */
+  private get otherPayments(): Payment[] {
+    return this.payments.filter(({ account, symbol }) => !this.closed.some((closed) => closed.closedBy !== 'trade' && closed.account === account && closed.symbol === symbol));
   }
 
-  /** What the settlement of a contract has paid to each of the user's accounts. */
-  paid(symbol: string | undefined): string[] {
-    return this.payments.filter((payment) => payment.symbol === symbol).map(({ amount, asset }) => exactMoney(amount, asset));
+  /** What the settlement of a contract has meant for each of the user's accounts. */
+  settlementOf(symbol: string | undefined): HTMLElement[] {
+    const line = (amount: string, currency: string, cost?: string) =>
+      cost && Big(amount).eq(0)
+        ? make('p', { class: 'paid lost' }, `Your position has lost. It cost ${exactMoney(cost, currency)}, and paid nothing.`)
+        : make('p', { class: 'paid' }, `You were paid ${exactMoney(amount, currency)}.`);
+    return [
+      ...this.closed.filter((closed) => closed.symbol === symbol && closed.closedBy !== 'trade').map(({ payment, currency, cost }) => line(payment, currency, cost)),
+      ...this.otherPayments.filter((payment) => payment.symbol === symbol).map(({ amount, asset }) => line(amount, asset)),
+    ];
   }
 
-  /** A panel with at most `limit` positions, those in the contract `first` at the top. There is none if there is nothing to say. */
+  /** A panel with at most `limit` positions, those in the contract `first` at the top. There is none without positions. */
   panel(limit = MAX_POSITIONS, first?: string): HTMLElement[] {
-    if (this.open.length === 0 && !this.answer.textContent) return [];
+    if (this.open.length === 0) return [];
     const shown = this.open.toSorted((one, other) => Number(other.symbol === first) - Number(one.symbol === first)).slice(0, limit);
-    const titles = ['Contract', 'Account', '>Position', '>Entry price', '>Cost', '>Pays at most', '>Open result', '>Realized', ''];
     const more = shown.length < this.open.length ? 'The view Account has your other positions.' : this.hasMore ? `Only ${quantity(limit)} positions are shown.` : '';
-    const rows = table(titles, shown.map((position) => this.row(position)), 'You have no open positions.');
-    return [panel('Positions', [], rows, this.answer.cloneNode(true), more && note(more))];
+    return [panel('Positions', [], table(['Contract', ...POSITION_TITLES, ''], shown.map((position) => this.row(position)), ''), more && note(more))];
   }
 
-  paymentsPanel(): HTMLElement[] {
-    const rows = this.payments.map(({ symbol, account, time, amount, asset }) => [symbol, account, dateTime(time), exactMoney(amount, asset)]);
-    return rows.length === 0 ? [] : [panel('Settlements', [], table(['Contract', 'Account', 'Time', '>Payment'], rows, ''))];
+  historyPanels(): HTMLElement[] {
+    const closed = this.closed.map(({ symbol, question, outcome, time, side, quantity: size, closedBy, cost, payment, result, currency }) => [
+      instrumentLink(symbol, this.select),
+      outcome ? `${question} – ${outcome}` : question,
+      dateTime(time),
+      closedBy,
+      `${quantity(size)} ${side === 'yes' ? 'Yes' : 'No'}`,
+      exactMoney(cost, currency),
+      exactMoney(payment, currency),
+      signed(result, currency),
+    ]);
+    const paid = this.otherPayments.map(({ symbol, account, time, amount, asset }) => [instrumentLink(symbol, this.select), account, dateTime(time), exactMoney(amount, asset)]);
+    const titles = ['Contract', 'Question', 'Time', 'Closed by', '>Position', '>Cost', '>Payment', '>Result'];
+    const about = note(`The amounts are without fees.${closed.length < MAX_PAST ? '' : ` Only the latest ${MAX_PAST} are shown.`}`);
+    return [
+      ...(closed.length > 0 ? [panel('Closed positions', [], table(titles, closed, ''), about)] : []),
+      ...(paid.length > 0 ? [panel('Earlier settlements', [], table(['Contract', 'Account', 'Time', '>Payment'], paid, ''))] : []),
+    ];
   }
 
   private row(position: Position) {
-    const { symbol, account, currency, cost, maxPayout, unrealized, realized } = position;
-    const link = make('a', { href: '#market' }, symbol);
-    link.onclick = () => this.select(symbol);
-    const close = button('Close', () => void this.close(position), `${symbol} in ${account}`);
-    close.toggleAttribute('disabled', this.isClosing);
-    const action = this.states.get(symbol) === 'trading' ? actions(close) : 'awaits settlement';
-    return [link, account, ...held(position), exactMoney(cost, currency), exactMoney(maxPayout, currency), signed(unrealized, currency), signed(realized, currency), action];
-  }
-
-  /** The order is reduce-only, so it opens no opposite position even if the row was outdated. */
-  private async close({ account, symbol, quantity: size }: Position) {
-    if (this.isClosing) return;
-    const body: NewOrder = { account, symbol, side: Big(size).gt(0) ? 'sell' : 'buy', orderType: 'market', quantity: Big(size).abs().toFixed(), reduceOnly: true };
-    this.isClosing = true;
-    const outcome = showOutcome(this.answer, () =>
-      sendOnce('order', body, async ({ idempotencyKey, firstAttemptDay }) => {
-        const { filledQuantity: filled } = await client().placeOrder(body, { idempotencyKey }, { firstAttemptDay });
-        if (Big(size).abs().eq(filled)) return `Your position in ${symbol} is closed.`;
-        throw new Error(`${Big(filled).eq(0) ? 'Nothing' : `Only ${quantity(filled)}`} of your position in ${symbol} was closed: the book has no more orders to trade with.`);
-      }),
-    );
-    this.onChange();
-    await outcome;
-    this.isClosing = false;
-    this.onChange();
+    const { symbol, account } = position;
+    const close = this.mayTrade() ? actions(button('Close', () => void askToClose(position), `${symbol} in ${account}`)) : undefined;
+    return [instrumentLink(symbol, this.select), ...positionCells(position), this.stateOf(symbol) === 'trading' ? close : 'awaits settlement'];
   }
 }

@@ -1,19 +1,22 @@
 // What an order in a contract would cost and pay, according to the exchange's dry run.
 
-import { errorText, request, type NewOrder } from './api';
+import { request, type NewOrder } from './api';
 
 export interface Preview {
   filledQuantity: string;
   remainingQuantity: string;
+  fee: string;
   contract: { cost: string; payout: string; proceeds: string };
 }
+
+export const dryRun = (order: NewOrder) => request<Preview>('POST', '/v1/order', { ...order, dryRun: true });
 
 /** Milliseconds between two dry runs, so that typing and a busy book do not use up the key's rate. */
 const PAUSE = 400;
 
 export class Previews {
   /** The result for the order that is followed. It is never that of an earlier input. */
-  result?: { preview?: Preview; rejection?: string };
+  result?: { preview?: Preview; error?: unknown };
   private order?: NewOrder;
   private isLoading = false;
   private isOutdated = false;
@@ -36,9 +39,9 @@ export class Previews {
     while (this.isOutdated && this.order) {
       this.isOutdated = false;
       const order: NewOrder = this.order;
-      const result = await request<Preview>('POST', '/v1/order', { ...order, dryRun: true }).then(
+      const result = await dryRun(order).then(
         (preview) => ({ preview }),
-        (error: unknown) => ({ rejection: errorText(error) }),
+        (error: unknown) => ({ error }),
       );
       if (order === this.order) this.result = result;
       this.onChange();

@@ -2,13 +2,14 @@
 
 import Big from 'big.js';
 import type { Account } from './account';
-import { client, rejectedField, showOutcome, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
+import { client, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
 import { firstStop, nameStopLoss, typedPercent, waitingStopLoss } from './conditions';
-import { isQuestion, otherOutcome } from './contracts';
+import { flipped, isQuestion, otherOutcome } from './contracts';
 import { find, make, oncePerFrame } from './dom';
+import { ambiguousEntry, clearAnswer, clearFaults, clearUnlessChanged, inFormWords, prefill, showOutcome } from './entry';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
-import { digits, exactMoney, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
+import { average, digits, exactMoney, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
 import { phaseRejection } from './phases';
 import { Previews } from './preview';
 import { sendOnce } from './unresolved';
@@ -35,8 +36,9 @@ const hasStop = (type: OrderType) => type === 'stop' || type === 'stopLimit';
 function outcome(order: Order, instrument: Instrument): string {
   const { filledQuantity: filled, remainingQuantity: open, stopPrice } = order;
   const isNo = order.side === 'sell' && isQuestion(instrument);
-  const averagePrice = order.averagePrice && isNo ? otherOutcome(order.averagePrice, instrument.priceDecimals) : order.averagePrice;
+  const averagePrice = order.averagePrice && average(isNo ? otherOutcome(order.averagePrice) : order.averagePrice, instrument.priceDecimals);
   const done = `${quantity(filled)} filled${averagePrice ? ` at ${price(averagePrice, instrument)}` : ''}`;
+  if (order.cancelReason === 'selfTrade') return `${filled === '0' ? 'Nothing was filled' : done}, and the rest is cancelled: it would have traded with your own order.`;
   if (open === '0') return filled === '0' ? 'There was no match: nothing was filled.' : `${done}.`;
   if (filled !== '0') return `${done}, ${quantity(open)} rest in the book.`;
   const stopLoss = waitingStopLoss(order);
@@ -60,8 +62,11 @@ export class Ticket {
     const login = find<HTMLFormElement>('#login');
     login.addEventListener('submit', (event) => {
       event.preventDefault();
-      account.enter(String(new FormData(login).get('token')));
-      login.reset();
+      void showOutcome(find('#login .answer'), async () => {
+        await account.signIn(String(new FormData(login).get('token')));
+        login.reset();
+        return '';
+      });
     });
     this.form.addEventListener('submit', (event) => {
       event.preventDefault();
@@ -84,16 +89,29 @@ export class Ticket {
 
   show(instrument: Instrument) {
     this.instrument = instrument;
+    // The outcome of an order that is in flight is still shown, with its symbol.
+    if (!this.isSending) clearAnswer(find('#answer'));
+    clearFaults(this.form);
+    find('#amount-name').textContent = `Or spend, ${instrument.currency ?? ''}`;
     if (instrument.contract && hasStop(this.input().type)) this.choose('orderType', 'limit');
     for (const type of ['stop', 'stopLimit']) find(`#ticket label:has([value=${type}])`).hidden = !!instrument.contract;
     for (const part of ['#shares', '#estimate']) find(part).hidden = !!instrument.contract;
     find('#preview').hidden = !instrument.contract;
     find('#buy-name').textContent = isQuestion(instrument) ? 'Yes' : 'Buy';
     find('#sell-name').textContent = isQuestion(instrument) ? 'No' : 'Sell';
-    for (const name of ['price', 'stopPrice', 'stopLossPrice', 'stopLossLimit', 'trailingBasisPoints']) this.field(name).value = '';
+    for (const name of ['price', 'stopPrice', 'stopLossPrice', 'stopLossLimit', 'trailingBasisPoints', 'amount']) prefill(this.field(name), '');
     this.showFields();
-    this.field('quantity').value = instrument.lot;
+    prefill(this.field('quantity'), instrument.lot);
     this.draw();
+  }
+
+  /** Removes all that the previous user has typed or was told. */
+  reset() {
+    const [answer, rejection] = [find('#answer'), find('#login .answer')];
+    [answer, rejection].forEach(clearAnswer);
+    rejection.textContent = this.account.rejection;
+    rejection.classList.add('bad');
+    if (this.instrument) this.show(this.instrument);
   }
 
   /** The book has changed. */
@@ -125,7 +143,8 @@ export class Ticket {
   /** The account or the instruments have changed. */
   update() {
     // The first instrument would erase what was typed before it.
-    this.form.hidden = !this.account.isSignedIn || !this.instrument;
+    this.form.hidden = !this.account.isSignedIn || !this.instrument || !this.account.may('trade');
+    find('#read-only').hidden = this.account.may('trade');
     find('#login').hidden = this.account.isSignedIn;
     void this.previews.refresh();
     this.draw();
@@ -151,7 +170,7 @@ export class Ticket {
     this.choose('side', side);
     if (!hasLimit(this.input().type)) this.choose('orderType', 'limit');
     this.showFields();
-    this.field('price').value = this.isNo() ? otherOutcome(at, at.split('.')[1]?.length) : at;
+    prefill(this.field('price'), this.isNo() ? flipped(at) : at);
     this.field('price').removeAttribute('aria-invalid');
     this.draw();
   }
@@ -165,7 +184,7 @@ export class Ticket {
     // A step down from the start of a band is one of the band below.
     const band = instrument.ticks.findLast((band) => (ticks < 0 ? from.gt(band.from) : from.gte(band.from))) ?? instrument;
     const to = from.plus(Big(band.tick).times(ticks));
-    field.value = (to.gt(0) ? to : Big(0)).toFixed(digits(instrument));
+    prefill(field, (to.gt(0) ? to : Big(0)).toFixed(digits(instrument)));
     this.draw();
   }
 
@@ -183,6 +202,7 @@ export class Ticket {
     const typed = (name: string, isUsed: boolean) => (isUsed ? this.field(name).value.trim() : '');
     const trail = typed('trailingBasisPoints', type === 'stop');
     const hasStopLoss = this.offersStopLoss(type);
+    const amount = typedDecimal(typed('amount', !!this.instrument?.contract));
     return {
       side,
       type,
@@ -191,7 +211,8 @@ export class Ticket {
       stopLossPrice: typedDecimal(typed('stopLossPrice', hasStopLoss)),
       stopLossLimit: typedDecimal(typed('stopLossLimit', hasStopLoss)),
       trail,
-      quantity: typedDecimal(text('quantity')),
+      amount,
+      quantity: amount ? '' : typedDecimal(typed('quantity', true)),
       timeInForce: text('timeInForce'),
       postOnly: data.has('postOnly'),
     };
@@ -209,9 +230,10 @@ export class Ticket {
 
   /** Shows the fields of the order's type, with the usual time in force. */
   private showFields() {
-    const { type, stopLossPrice, trail } = this.input();
+    const { type, stopLossPrice, trail, amount } = this.input();
+    this.field('quantity').disabled = amount !== '';
     const hasStopLoss = this.offersStopLoss(type);
-    const shown = { price: hasLimit(type), stopPrice: hasStop(type), stopLossPrice: hasStopLoss, stopLossLimit: hasStopLoss, trailingBasisPoints: type === 'stop' };
+    const shown = { price: hasLimit(type), stopPrice: hasStop(type), stopLossPrice: hasStopLoss, stopLossLimit: hasStopLoss, trailingBasisPoints: type === 'stop', amount: !!this.instrument?.contract };
     for (const [name, isShown] of Object.entries(shown)) {
       const field = this.field(name);
       field.disabled = !isShown || (name === 'stopPrice' && trail !== '');
@@ -235,7 +257,7 @@ export class Ticket {
     // A buy with a stop-loss reserves funds at the highest of its prices.
     for (const other of [parsed(stopLossPrice), parsed(stopLossLimit)]) if (other && draft.price?.lt(other)) draft.price = other;
     const amount = affordable(draft, share, available(account.holdings, instrument), this.sides, inTier(instrument, account.feeTier));
-    this.field('quantity').value = amount.toFixed();
+    prefill(this.field('quantity'), amount.toFixed());
     this.draw();
   }
 
@@ -243,16 +265,24 @@ export class Ticket {
   private obstacle(): string {
     if (!this.isLive) return 'Orders can be sent again as soon as the data is live.';
     if (this.instrument?.contract && this.instrument.contract.state !== 'trading') return 'Trading in this contract has ended.';
+    const ambiguous = ambiguousEntry(this.form);
+    if (ambiguous) return inFormWords(this.form, ambiguous);
     const { type, price, timeInForce } = this.input();
     // The exchange sees only the price of Yes, so it could not say what is wrong with a price of No.
     const lacksPrice = isQuestion(this.instrument) && type === 'limit' && !(parsed(price)?.gt(0) && parsed(price)?.lt(1));
     return phaseRejection(this.phase, timeInForce) || (lacksPrice ? 'Enter a price above 0 and below 1.' : '');
   }
 
+  /** A successful order empties its quantity, so that only a new entry places another. */
+  private canPlace(): boolean {
+    const { quantity, amount } = this.input();
+    return !this.obstacle() && !this.isSending && (quantity || amount) !== '';
+  }
+
   private render() {
     const { instrument } = this;
     if (!instrument) return;
-    const { side, type, price: at, stopPrice, stopLossPrice, trail, quantity: size, timeInForce } = this.input();
+    const { side, type, price: at, stopPrice, stopLossPrice, trail, quantity: size, amount, timeInForce } = this.input();
     this.form.dataset.side = side;
     nameStopLoss('', side);
     const first = firstStop(side, trail, this.lastPrice);
@@ -268,11 +298,12 @@ export class Ticket {
       stopLimit: `at ${at || '…'} from ${stopPrice || '…'}`,
     };
     const answer = isQuestion(instrument) ? (side === 'buy' ? 'Yes' : 'No') : undefined;
-    place.textContent = `${side === 'buy' || answer ? 'Buy' : 'Sell'} ${size || '…'} ${answer ?? instrument.symbol} ${where[type]}`;
-    place.disabled = this.obstacle() !== '' || this.isSending;
+    const what = `${amount ? '' : `${size || '…'} `}${answer ?? instrument.symbol}${amount && ` for ${amount} ${instrument.currency ?? ''}`}`;
+    place.textContent = `${side === 'buy' || answer ? 'Buy' : 'Sell'} ${what} ${where[type]}`;
+    place.disabled = !this.canPlace();
     find('#price-name').textContent = answer ? `Price of ${answer}` : 'Price';
-    const isComplete = parsed(size) && (!hasLimit(type) || parsed(at));
-    this.previews.follow(instrument.contract && this.account.isSignedIn && isComplete && !this.obstacle() ? this.order(instrument) : undefined);
+    const isComplete = parsed(amount || size) && (!hasLimit(type) || parsed(at));
+    this.previews.follow(instrument.contract && !this.form.hidden && isComplete && !this.obstacle() ? this.order(instrument) : undefined);
     if (instrument.contract) this.renderPreview(instrument);
     else this.renderEstimate(instrument);
     this.renderHoldings(instrument);
@@ -303,7 +334,8 @@ export class Ticket {
 
   /** What an order in a contract costs and can pay. That depends on the user's position, so the exchange computes it. */
   private renderPreview({ currency }: Instrument) {
-    const { preview, rejection } = this.previews.result ?? {};
+    const { preview, error } = this.previews.result ?? {};
+    const rejection = error === undefined ? '' : inFormWords(this.form, error);
     const { cost, payout, proceeds = '0' } = preview?.contract ?? {};
     const rows: [string, string | undefined][] = [['Cost with fee', cost], ['Possible payment', payout]];
     if (Big(proceeds).gt(0)) rows.push(['From your position', proceeds]);
@@ -318,7 +350,7 @@ export class Ticket {
     const { money: spendable, shares } = available(this.account.holdings, instrument);
     const list = find('#holdings');
     list.hidden = !this.account.holdings;
-    find('#wallet-open').hidden = list.hidden;
+    find('#wallet-open').hidden = list.hidden || !this.account.may('transfer', 'withdraw', 'manage');
     const rows = [
       ['To spend', money(spendable, instrument.currency)],
       ['To sell', `${quantity(shares)} ${instrument.base ?? instrument.symbol}`],
@@ -329,12 +361,12 @@ export class Ticket {
 
   /** The request for what is typed. Call it only while there is no obstacle, which ensures that a price of No is a number. */
   private order(instrument: Instrument): NewOrder {
-    const { side, type, price, stopPrice, stopLossPrice, stopLossLimit, trail, quantity, timeInForce, postOnly } = this.input();
+    const { side, type, price, stopPrice, stopLossPrice, stopLossLimit, trail, quantity, amount, timeInForce, postOnly } = this.input();
     return {
       symbol: instrument.symbol,
       side,
       orderType: type,
-      quantity,
+      ...(amount ? { amount } : { quantity }),
       timeInForce: timeInForce as NewOrder['timeInForce'],
       ...(price && { price: this.isNo() ? otherOutcome(price) : price }),
       ...(stopPrice && { stopPrice }),
@@ -347,20 +379,24 @@ export class Ticket {
 
   private async place() {
     const { instrument } = this;
-    if (!instrument || this.obstacle() || this.isSending) return;
+    if (!instrument || !this.canPlace()) return;
     const body = this.order(instrument);
-    for (const field of this.form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');
+    const sizes = [this.field('quantity'), this.field('amount')].map((field) => [field, field.value] as const);
     this.isSending = true;
     this.draw();
-    const error = await showOutcome(find('#answer'), () =>
-      sendOnce('order', body, async ({ idempotencyKey, firstAttemptDay }) => {
-        const order = await client().placeOrder(body, { idempotencyKey }, { firstAttemptDay });
+    const isPlaced = await showOutcome(find('#answer'), () =>
+      sendOnce('order', body, async ({ id, firstAttemptDay }) => {
+        const order = await client().placeOrder(body, { idempotencyKey: id }, { firstAttemptDay });
         return outcome(order as Order, instrument);
       }),
     );
     this.isSending = false;
+    if (this.instrument !== instrument) {
+      if (find('#answer').textContent) find('#answer').prepend(`${instrument.symbol}: `);
+    } else if (isPlaced) {
+      for (const [field, sent] of sizes) clearUnlessChanged(field, sent);
+    }
+    this.showFields();
     this.draw();
-    const field = this.form.elements.namedItem(rejectedField(error) ?? '');
-    if (field instanceof HTMLElement) field.setAttribute('aria-invalid', 'true');
   }
 }

@@ -3,7 +3,7 @@
 import Big from 'big.js';
 import type { Instrument } from './api';
 import { find, make, oncePerFrame } from './dom';
-import { clock, price, quantity, shortQuantity } from './format';
+import { clock, dateTime, day, isToday, price, quantity, shortQuantity } from './format';
 import type { Message } from './stream';
 
 export interface Trade {
@@ -49,7 +49,7 @@ export class RecentTrades {
           { class: `${trade.taker ?? ''} ${trade.state}` },
           make('span', {}, price(trade.price, instrument)),
           make('span', { title: quantity(trade.quantity) }, shortQuantity(Big(trade.quantity))),
-          make('time', {}, clock(trade.time)),
+          make('time', { title: dateTime(trade.time) }, (isToday(trade.time) ? clock : day)(trade.time)),
         ),
       ),
     );

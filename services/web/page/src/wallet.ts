@@ -1,9 +1,11 @@
 // The user's accounts of money, and transfers: a dialog beside the market, or the page itself if the cluster has no instruments.
 
 import type { Account } from './account';
-import { client, rejectedField, request, showOutcome, type Balance } from './api';
+import { client, request, type Balance } from './api';
 import { find, make } from './dom';
-import { clock, exactMoney, typedDecimal } from './format';
+import { clearAnswer, clearUnlessChanged, showOutcome } from './entry';
+import { exactMoney, typedDecimal } from './format';
+import { shortTime } from './parts';
 import type { Message, Stream } from './stream';
 import { sendOnce } from './unresolved';
 
@@ -52,11 +54,6 @@ function balanceLine({ available, withheld, currency }: Balance): HTMLElement {
   return make('div', {}, exactMoney(available, currency), held);
 }
 
-/** The user may have begun the next entry while the request was under way. */
-function clearUnlessChanged(field: HTMLInputElement, sent: string) {
-  if (field.value.trim() === sent) field.value = '';
-}
-
 export class Wallet {
   private accounts: WalletAccount[] = [];
   private changes: Posting[] = [];
@@ -100,6 +97,7 @@ export class Wallet {
   update() {
     const token = this.dialog.open || !this.panel.hidden ? this.account.token : undefined;
     this.parts.hidden = !token;
+    this.transfer.hidden = this.opening.hidden = !this.account.may('transfer', 'withdraw', 'manage');
     if (token === this.token) return;
     this.token = token;
     this.unsubscribe();
@@ -113,8 +111,20 @@ export class Wallet {
     void this.load();
   }
 
+  /** Removes all that the previous user has typed or was shown. */
+  reset() {
+    for (const form of [this.transfer, this.opening]) form.reset();
+    this.clearAnswers();
+    [this.accounts, this.changes] = [[], []];
+    this.show();
+  }
+
+  private clearAnswers() {
+    this.parts.querySelectorAll<HTMLElement>('.answer').forEach(clearAnswer);
+  }
+
   private open() {
-    for (const answer of this.dialog.querySelectorAll('.answer')) answer.textContent = '';
+    this.clearAnswers();
     this.parts.hidden = false;
     this.dialog.showModal();
     this.update();
@@ -127,11 +137,12 @@ export class Wallet {
     this.isLoading = true;
     while (this.isOutdated && this.token) {
       this.isOutdated = false;
+      const token: string = this.token;
       const [trading, opened] = await Promise.all([
         request<{ accounts: { id: string; balances: Balance[] }[] }>('GET', '/v1/account').catch(() => undefined),
         request<{ accounts: WalletAccount[] }>('GET', `/v1/wallet/accounts?limit=${LISTED}`).catch(() => undefined),
       ]);
-      if (trading && opened) {
+      if (trading && opened && token === this.token) {
         // An account with a name is in both lists once it has traded.
         const others = opened.accounts.filter(({ account }) => !trading.accounts.some(({ id }) => id === account));
         this.accounts = [...trading.accounts.map(({ id, balances }) => ({ account: id, balances })), ...others];
@@ -162,7 +173,7 @@ export class Wallet {
         make(
           'li',
           {},
-          make('time', {}, clock(change.time)),
+          shortTime(change.time),
           make('span', {}, `${change.account} ${inWords(change)}`),
           make('span', {}, exactMoney(change.amount, change.currency)),
         ),
@@ -183,36 +194,31 @@ export class Wallet {
     const data = new FormData(this.transfer);
     const text = (name: string) => String(data.get(name) ?? '').trim();
     const body = { from_account: text('from_account'), to_account: text('to_account'), currency: text('currency'), amount: typedDecimal(text('amount')) };
-    const sent = await this.submit(this.transfer, '#transfer-answer', () =>
-      sendOnce('transfer', body, async ({ idempotencyKey }) => {
-        await client().transferBalance({ ...body, transaction_id: idempotencyKey });
+    await this.submit(this.transfer, 'amount', '#transfer-answer', () =>
+      sendOnce('transfer', body, async ({ id }) => {
+        await client().transferBalance({ ...body, transaction_id: id });
         return `${exactMoney(body.amount, body.currency)} sent to ${body.to_account}.`;
       }),
     );
-    if (sent) clearUnlessChanged(this.transfer.elements.namedItem('amount') as HTMLInputElement, text('amount'));
   }
 
   private async add() {
-    const field = this.opening.elements.namedItem('account') as HTMLInputElement;
-    const account = field.value.trim();
-    const opened = await this.submit(this.opening, '#account-answer', async () => {
+    const account = String(new FormData(this.opening).get('account')).trim();
+    await this.submit(this.opening, 'account', '#account-answer', async () => {
       await client().openWalletAccount({ account });
       return `${account} is open.`;
     });
-    if (opened) clearUnlessChanged(field, account);
     await this.load();
   }
 
-  /** Sends a form once at a time, and marks the field that is refused. */
-  private async submit(form: HTMLFormElement, answer: string, send: () => Promise<string>): Promise<boolean> {
-    const button = form.querySelector<HTMLButtonElement>('[type=submit]');
-    if (!button || button.disabled) return false;
-    for (const field of form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');
+  /** Sends a form once at a time. Success empties the field `name`, without which the form sends nothing. */
+  private async submit(form: HTMLFormElement, name: string, answer: string, send: () => Promise<string>) {
+    const [button, field] = [form.querySelector<HTMLButtonElement>('[type=submit]'), form.elements.namedItem(name) as HTMLInputElement];
+    const sent = field.value;
+    if (!button || button.disabled) return;
+    if (!sent.trim()) return field.focus();
     button.disabled = true;
-    const error = await showOutcome(find(answer), send);
+    if (await showOutcome(find(answer), send)) clearUnlessChanged(field, sent);
     button.disabled = false;
-    const rejected = rejectedField(error);
-    if (rejected) form.querySelector(`[name=${CSS.escape(rejected)}]`)?.setAttribute('aria-invalid', 'true');
-    return !error;
   }
 }

@@ -1,10 +1,12 @@
 // The assets with their totals, and money that enters or leaves the exchange.
 
-import { newId } from '../api';
-import { ask, type Field } from '../form';
-import { decimal } from '../format';
-import { badge, button, panel, table } from '../parts';
-import { action, admin, instruct } from './admin';
+import { make } from '../dom';
+import { FieldError } from '../entry';
+import type { Field, Values } from '../fields';
+import { ask } from '../form';
+import { decimal, parsed, quantity } from '../format';
+import { badge, button, facts, note, panel, table } from '../parts';
+import { action, admin } from './admin';
 
 interface Asset {
   code: string;
@@ -14,7 +16,10 @@ interface Asset {
   accounts: string | null;
 }
 
-export const loadAssets = async (query = '') => (await admin<{ assets: Asset[] }>('GET', `assets${query}`)).assets;
+/** Milliseconds for adding up all accounts. */
+const TOTALS_TIMEOUT = 120_000;
+
+export const loadAssets = async (query = '', timeout?: number) => (await admin<{ assets: Asset[] }>('GET', `assets${query}`, undefined, timeout)).assets;
 
 const MOVEMENTS = {
   deposit: ['Deposit', 'From outside the exchange into the account.'],
@@ -23,20 +28,23 @@ const MOVEMENTS = {
 } as const;
 
 /** `shares` are the symbols of instruments without a base asset. */
-export function movement(type: keyof typeof MOVEMENTS, codes: string[], account?: string, shares: string[] = []): HTMLElement {
+export function movement(type: keyof typeof MOVEMENTS, codes: string[], account?: string, shares: string[] = []) {
   const [text, about] = MOVEMENTS[type];
-  const open = () => {
-    const fields: Field[] = [
-      { name: 'account', label: 'Account', value: account },
-      { name: 'asset', label: 'Asset', options: [...codes, ...shares].map((code) => [code, code] as const) },
-      { name: 'amount', label: 'Amount', kind: 'decimal' },
-      { name: 'id', label: 'Reference (optional)', isOptional: true, hint: 'Such as that of the bank. Money moves once under it.' },
-    ];
-    // With one id for the dialog, a second click after a timeout moves no money twice. Shares take no id.
-    const id = newId();
-    instruct({ title: text, about, fields, path: 'movements', body: (values) => ({ ...values, type, id: values.id ?? (codes.includes(String(values.asset)) ? id : undefined) }) });
+  const fields: Field[] = [
+    { name: 'account', label: 'Account', value: account },
+    { name: 'asset', label: 'Asset', options: [...codes, ...shares].map((code) => [code, code] as const) },
+    { name: 'amount', label: 'Amount', kind: 'decimal' },
+    { name: 'id', label: 'Reference (optional)', isOptional: true, hint: 'Such as that of the bank. Money moves once under it.' },
+  ];
+  const review = async (values: Values) => {
+    const amount = parsed(String(values.amount));
+    if (!amount) throw new FieldError('amount', 'must be a number without separators of thousands, such as 1234.50');
+    // A comma between thousands would read as a decimal sign in many regions.
+    const shown = make('span', { class: 'amount' }, `${quantity(amount).replaceAll(',', '\u202f')} ${values.asset}`);
+    return { content: [facts([['Amount', shown], ['Account', String(values.account)], ['Reason', String(values.reason)]]), note(about)] };
   };
-  return button(text, open, account && `for ${account}`);
+  const body = (values: Values, id: string) => ({ ...values, type, id: values.id ?? id });
+  return action(text, account && `for ${account}`, { title: text, about, fields, review, path: 'movements', body });
 }
 
 /** The API writes all amounts of an asset with the same decimals. */
@@ -51,7 +59,7 @@ function checkTotals() {
     title: 'Check the totals',
     submit: 'Check',
     about: 'All accounts and the fees must add up to what was deposited. Adding them up delays this web node.',
-    send: async () => [table(['Asset', '>In accounts', 'Ledger'], (await loadAssets('?totals=true')).map(row), 'There are no assets.')],
+    send: async () => [table(['Asset', '>In accounts', 'Ledger'], (await loadAssets('?totals=true', TOTALS_TIMEOUT)).map(row), 'There are no assets.')],
   });
 }
 

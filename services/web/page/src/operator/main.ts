@@ -1,16 +1,19 @@
 // The operator's page: signing in, and the view that the address selects.
 
-import { errorText, hasStatus, showOutcome } from '../api';
+import { errorText, hasStatus } from '../api';
 import { find, make } from '../dom';
+import { clearAnswer, ignoreDoubleClicks, showOutcome } from '../entry';
 import { keepDrawn, patch } from '../parts';
-import { admin } from './admin';
+import { approvals } from './approvals';
 import { assets } from './assets';
-import { approvals, audit } from './audit';
+import { audit } from './audit';
 import { business } from './business';
-import { contracts } from './contracts';
+import { contract, contracts } from './contracts';
+import { Heartbeat } from './heartbeat';
 import { loadInstruments, market } from './market';
 import { alerts, overview, type Overview } from './overview';
 import { participant, participants } from './participants';
+import { isStaff, setPermissions } from './permissions';
 import { signInWith, signOut } from './signing';
 import { trades } from './trades';
 
@@ -18,24 +21,27 @@ import { trades } from './trades';
 const SEARCHES: Record<string, [string, string]> = {
   contracts: ['search', 'Search by symbol or description'],
   participants: ['search', 'Search by name, number or account'],
-  trades: ['symbol', 'Only this symbol'],
+  trades: ['search', 'Search by number, symbol, customer or account'],
   audit: ['operator', 'Only this operator'],
 };
+/** The views of an operator who may only sign customers up. */
+const SIGNUP_VIEWS = ['overview', 'participants'];
 
 const [login, search] = [find<HTMLFormElement>('#login'), find<HTMLInputElement>('#search input')];
-let isSignedIn = false;
+const loginAnswer = find('#login .answer');
 
 /** The address is `#VIEW`, `#VIEW?QUERY` or `#VIEW/ID`. */
 function route() {
   const [path = '', query] = location.hash.slice(1).split('?');
-  const [name, id] = path.split('/');
+  const [name = '', id] = path.split('/');
+  if (!isStaff()) return { name: SIGNUP_VIEWS.includes(name) ? name : 'overview', query: new URLSearchParams() };
   return { name: name || 'overview', id, query: new URLSearchParams(query) };
 }
 
 async function content(state: Overview): Promise<Node[]> {
   const { name, id, query } = route();
   if (name === 'market') return market();
-  if (name === 'contracts') return contracts(query);
+  if (name === 'contracts') return id ? contract(decodeURIComponent(id), query) : contracts(query);
   if (name === 'assets') return assets();
   if (name === 'participants') return id ? participant(id, query) : participants(query);
   if (name === 'trades') return trades(query);
@@ -46,37 +52,55 @@ async function content(state: Overview): Promise<Node[]> {
   return [...(await business()), ...overview(state, new Map(listed.map(({ symbol, phase }) => [symbol, phase])))];
 }
 
+function showState(state: Overview) {
+  setPermissions(state.may);
+  find('#operator').textContent = state.operator;
+  find('#waiting').textContent = state.approvals > 0 ? ` ${state.approvals}` : '';
+  for (const link of document.querySelectorAll<HTMLAnchorElement>('.tabs a')) link.hidden = !isStaff() && !SIGNUP_VIEWS.includes(link.hash.slice(1));
+  patch(find('#alerts'), alerts(state));
+}
+
+const heartbeat = new Heartbeat(showState, () => void leave('The exchange no longer accepts your key.'));
+
 const draw = keepDrawn(find('#view'), async () => {
-  if (!isSignedIn) return [];
   try {
-    const state = await admin<Overview>('GET', 'overview');
-    find('#operator').textContent = state.operator;
-    find('#waiting').textContent = state.approvals > 0 ? ` ${state.approvals}` : '';
-    patch(find('#alerts'), alerts(state));
-    return await content(state);
+    return heartbeat.state ? await content(heartbeat.state) : [];
   } catch (error) {
-    if (hasStatus(error, 401)) setSignedIn(false);
     return [make('p', { class: 'panel answer bad', role: 'alert' }, errorText(error))];
   }
 });
 
-function setSignedIn(value: boolean) {
-  isSignedIn = value;
-  if (!isSignedIn) signOut();
+function showSignedIn(isSignedIn: boolean) {
   login.hidden = isSignedIn;
   for (const part of document.querySelectorAll<HTMLElement>('.signed-in')) part.hidden = !isSignedIn;
   find('#outcome').textContent = '';
   navigate();
 }
 
+/** Signs out, and leaves nothing of this operator for the tab's next user. `why` is shown if she has not asked for it. */
+async function leave(why?: string) {
+  heartbeat.stop();
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  find('#alerts').replaceChildren();
+  showSignedIn(false);
+  await showOutcome(loginAnswer, async () => {
+    await signOut().catch((error: unknown) => {
+      if (!hasStatus(error, 401)) throw new Error('This page no longer has your key, but could not reach the web node to end your session. That expires within 12 hours.');
+    });
+    if (why) throw new Error(why);
+    return 'You have signed out.';
+  });
+}
+
 function navigate() {
   const { name, id, query } = route();
   for (const link of document.querySelectorAll('.tabs a')) link.ariaCurrent = link.getAttribute('href') === `#${name}` ? 'page' : null;
-  const [parameter, label] = (!id && SEARCHES[name]) || [];
+  const [parameter, label] = (!id && isStaff() && SEARCHES[name]) || [];
   find('#search').hidden = !parameter;
   find('#search span').textContent = label ?? '';
   search.name = parameter ?? '';
   search.value = query.get(search.name) ?? '';
+  if (find('#outcome').dataset.view !== location.hash) find('#outcome').textContent = '';
   // The buttons of the view before must not be used while this one loads.
   find('#view').replaceChildren();
   void draw();
@@ -85,11 +109,14 @@ function navigate() {
 login.addEventListener('submit', (event) => {
   event.preventDefault();
   const key = String(new FormData(login).get('key')).trim();
-  login.reset();
-  void showOutcome(find('#login .answer'), async () => {
+  void showOutcome(loginAnswer, async () => {
     await signInWith(key);
-    await admin('GET', 'overview');
-    setSignedIn(true);
+    await heartbeat.start().catch((error: unknown) => {
+      throw hasStatus(error, 401) ? new Error('No operator of this cluster has this key, or this name is too long.') : error;
+    });
+    login.reset();
+    clearAnswer(loginAnswer);
+    showSignedIn(true);
     return '';
   });
 });
@@ -98,10 +125,10 @@ search.addEventListener('input', () => {
   history.replaceState(null, '', `#${route().name}?${new URLSearchParams(text ? { [search.name]: text } : {})}`);
   void draw();
 });
-find('#sign-out').addEventListener('click', () => setSignedIn(false));
-find('.tabs').addEventListener('click', () => (find('#outcome').textContent = ''));
+find('#sign-out').addEventListener('click', () => void leave());
 addEventListener('hashchange', navigate);
-addEventListener('instructed', draw);
+addEventListener('instructed', () => void Promise.all([heartbeat.refresh(), draw()]));
+ignoreDoubleClicks();
 // Earlier versions stored the private key here, and a restored tab may still have it.
 sessionStorage.removeItem('lockstep-operator');
-setSignedIn(false);
+showSignedIn(false);

@@ -1,7 +1,7 @@
 // The instruments: their phases, listing, and changes of ticks, lots and fees.
 
 import type { Instrument } from '../api';
-import type { Field, Values } from '../form';
+import type { Field, Values } from '../fields';
 import { decimal, movePoint, price, typedDecimal } from '../format';
 import { actions, lines, panel, table } from '../parts';
 import { phaseBadge } from '../phases';
@@ -47,7 +47,7 @@ function listing(codes: string[]): Field[] {
 
 /** Without a symbol they are for all instruments. */
 export function haltButtons(symbol?: string, phase?: string) {
-  const path = 'instruments/phase';
+  const path = 'instruments/phase' as const;
   const halt = { path, body: { symbol, phase: 'halted' }, about: 'Orders stay in the book, and can only be cancelled.', isDangerous: true };
   const except = symbol ? '' : ' Instruments that were halted singly stay halted.';
   const resume = { path, body: { symbol, phase: 'continuous' }, about: `Continuous trading begins. Orders that cross are matched at one price first.${except}` };
@@ -56,7 +56,7 @@ export function haltButtons(symbol?: string, phase?: string) {
 }
 
 function phaseButtons(symbol?: string, phase?: string) {
-  const setPhase = { title: `Set the phase of ${symbol ?? 'all instruments'}`, submit: 'Set', path: 'instruments/phase', body: { symbol }, fields: [PHASE] };
+  const setPhase = { title: `Set the phase of ${symbol ?? 'all instruments'}`, submit: 'Set', path: 'instruments/phase' as const, body: { symbol }, fields: [PHASE] };
   return [...haltButtons(symbol, phase), action(symbol ? 'Phase' : 'Phase of all', symbol, setPhase)];
 }
 

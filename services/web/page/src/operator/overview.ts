@@ -6,6 +6,7 @@ import { duty, health, Recoveries, type ClusterState, type Node } from '../healt
 import { actions, badge, panel, table } from '../parts';
 import type { Phases } from '../phases';
 import { action } from './admin';
+import { isStaff } from './permissions';
 
 export interface Overview {
   operator: string;
@@ -13,6 +14,8 @@ export interface Overview {
   needsTwo: string[];
   approvals: number;
   trusted: boolean;
+  /** Whether the web node has the present state of the exchange. */
+  current: boolean;
   alerts: string[];
   limits: { name: string; used: number; free: number; limit: number }[];
   /** Absent until the web node has heard the others. */
@@ -25,7 +28,8 @@ const recoveries = new Recoveries();
 export function alerts({ alerts: texts, trusted }: Overview): HTMLElement[] {
   const trust = action('Trust this node', undefined, { submit: 'Trust', path: 'trust', about: 'This web node can then act for every API key that operators create.' });
   const untrusted = trusted ? [] : [make('li', {}, 'This web node is not trusted, so customers cannot use their API keys at it.', actions(trust))];
-  const all = [...untrusted, ...texts.map((text) => make('li', {}, text))];
+  const unsettled = () => make('a', { href: '#contracts?state=ended' }, 'Show them');
+  const all = [...untrusted, ...texts.map((text) => make('li', {}, text, text.includes('awaits settlement') && isStaff() ? unsettled() : undefined))];
   return all.length > 0 ? [make('ul', { class: 'alerts', 'aria-label': 'Alerts' }, ...all)] : [];
 }
 
@@ -38,7 +42,8 @@ function nodes(cluster: ClusterState, phases: Phases) {
     typeof node.behind === 'number' ? quantity(node.behind) : undefined,
     node.problems?.join('; '),
   ];
-  return [make('p', { class: `health ${kind}` }, text), table(['Node', 'State', '>Lag', 'Problems'], cluster.nodes.map(row), '')];
+  const unknown = make('p', { class: 'health if-stale' }, 'This page has no fresh data, so it does not know whether the exchange works. The states below are old.');
+  return [make('p', { class: `health ${kind}` }, text), unknown, table(['Node', 'State', '>Lag', 'Problems'], cluster.nodes.map(row), '')];
 }
 
 function limitRow({ name, used, free, limit }: Overview['limits'][number]) {

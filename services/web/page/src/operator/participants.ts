@@ -2,7 +2,7 @@
 
 import type { Holdings } from '../api';
 import { make } from '../dom';
-import type { Field, Values } from '../form';
+import type { Field, Values } from '../fields';
 import { decimal, quantity, words } from '../format';
 import { keyFields, keyTable, REVOKING, SCOPES, type Key } from '../keys';
 import { actions, badge, lines, note, panel, table } from '../parts';
@@ -10,6 +10,8 @@ import { activity } from './activity';
 import { action, admin, instruct, pages } from './admin';
 import { loadAssets, movement } from './assets';
 import { loadInstruments } from './market';
+import { isStaff, may } from './permissions';
+import { positionsPanel } from './positions';
 import { termsPanel, type Terms } from './terms';
 
 interface Participant {
@@ -55,14 +57,15 @@ const state = ({ verification, trading, feeTier }: Participant) => [badge(verifi
 const nameOf = ({ id, name }: Participant) => name || `participant ${id}`;
 
 export async function participants(query: URLSearchParams) {
-  const found = await admin<{ participants: Participant[]; total: number; next: string | null }>('GET', `participants?${query}`);
   const create = action('New customer', undefined, {
     submit: 'Create',
     path: 'participants',
     fields: [ACCOUNT, { name: 'name', label: 'Name in reports (optional)', maxLength: 16, isOptional: true }, VERIFICATION, ...keyFields(SCOPES, SCOPES.filter((scope) => scope !== 'manage'))],
     about: 'A participant with one account, and an API key if any scope is selected.',
-    onDone: ({ participant }) => participant && (location.hash = `participants/${participant}`),
+    onDone: ({ participant }) => participant && isStaff() && (location.hash = `participants/${participant}`),
   });
+  if (!isStaff()) return [panel('Participants', [create], note('Your key may create customers, but not see them.'))];
+  const found = await admin<{ participants: Participant[]; total: number; next: string | null }>('GET', `participants?${query}`);
   const rows = found.participants.map((one) => [make('a', { href: `#participants/${one.id}` }, nameOf(one)), String(one.id), ...state(one)]);
   const list = table(['Name', 'Number', ...STATE_TITLES], rows, 'No participant was found.');
   const { terms } = await admin<{ terms: Terms }>('GET', 'customers/terms');
@@ -136,7 +139,7 @@ function limitRow(account: string, limits: Limits, symbols: string[]) {
 }
 
 function sessions({ id: participant, sessions: all }: Details) {
-  const change = (body: Values) => ({ path: 'sessions', body: { participant, ...body }, secretName: 'password' });
+  const change = (body: Values) => ({ path: 'sessions' as const, body: { participant, ...body }, secretName: 'password' });
   const fields: Field[] = [{ name: 'compId', label: 'CompID', maxLength: 32 }, { name: 'fixVersion', label: 'FIX version', options: ['4.4', '4.2'] }];
   const rows = all.map(({ compId, fixVersion, disabled }) => {
     const password = action('New password', `for ${compId}`, { ...change({ compId }), about: 'Its client is logged out.' });
@@ -160,10 +163,11 @@ export async function participant(id: string, query: URLSearchParams) {
   return [
     summary(details),
     panel('Accounts', [action('New account', undefined, { submit: 'Open', path: 'accounts', body, fields: [ACCOUNT] })], table(['Account', 'Number', 'Status', 'Holdings', ''], accounts, 'There are no accounts.')),
+    await positionsPanel({ participant: id }, `participants/${id}`, query),
     panel('Limits', [], table(limitTitles, limits, 'No limits are set.')),
     ...(details.terms ? [termsPanel('Its shares', details.terms, details.id)] : []),
     sessions(details),
-    panel('API keys', [action('New key', undefined, { submit: 'Create', path: 'keys', body, fields: keyFields(SCOPES, ['read']) })], keyTable(details.keys, revoke)),
+    panel('API keys', [action('New key', undefined, { submit: 'Create', path: 'keys', body, fields: keyFields(SCOPES, ['read']) })], keyTable(details.keys, may('keys/revoke') ? revoke : undefined)),
     ...(await activity(id, query)),
   ];
 }

@@ -1,6 +1,6 @@
 // What a customer may use of the exchange's tables, and its self-trade prevention.
 
-import type { Field } from '../form';
+import type { Field } from '../fields';
 import { quantity } from '../format';
 import { panel, table } from '../parts';
 import { action } from './admin';

@@ -1,21 +1,11 @@
 // The trades of the day, which can be busted and corrected.
 
 import { make } from '../dom';
-import type { Field } from '../form';
-import { clock, decimal } from '../format';
+import type { Field } from '../fields';
+import { dateTime, decimal } from '../format';
 import { actions, badge, panel, table } from '../parts';
 import { action, admin, pages } from './admin';
-
-interface Trade {
-  id: string;
-  time: number;
-  symbol: string;
-  price: string;
-  quantity: string;
-  buyer: string | null;
-  seller: string | null;
-  state: 'done' | 'corrected' | 'busted';
-}
+import { party, tradeFacts, type Trade } from './effects';
 
 const PAGE_SIZE = 50;
 const KINDS = { done: 'good', corrected: 'warning', busted: 'bad' } as const;
@@ -27,14 +17,16 @@ const DEBT: Field = {
   convert: (text) => text === 'yes',
 };
 
-function row({ id, time, symbol, price, quantity, buyer, seller, state }: Trade) {
-  const about = `${decimal(quantity)} ${symbol} at ${decimal(price)}, from ${seller ?? 'an unknown seller'} to ${buyer ?? 'an unknown buyer'}.`;
+function row(trade: Trade) {
+  const { id, time, symbol, inContract, price, quantity, state } = trade;
+  const content = [tradeFacts(trade)];
   const fields: Field[] = [{ name: 'price', label: 'Price', kind: 'decimal', value: price }, { name: 'quantity', label: 'Quantity', kind: 'decimal', value: quantity }, DEBT];
   const buttons = actions(
-    action('Correct', `trade ${id}`, { path: 'trades/correct', body: { trade: id }, about, fields }),
-    action('Bust', `trade ${id}`, { path: 'trades/bust', body: { trade: id }, about, fields: [DEBT], isDangerous: true }),
+    action('Correct', `trade ${id}`, { path: 'trades/correct', body: { trade: id }, content, fields }),
+    action('Bust', `trade ${id}`, { path: 'trades/bust', body: { trade: id }, content, fields: [DEBT], isDangerous: true }),
   );
-  return [id, clock(time), symbol, decimal(price), decimal(quantity), buyer ?? '–', seller ?? '–', badge(state, KINDS[state]), state === 'busted' ? undefined : buttons];
+  const parties = [party(trade.buyer, trade.buyerAccount), party(trade.seller, trade.sellerAccount)];
+  return [id, dateTime(time), symbol, decimal(price), decimal(quantity), ...parties, badge(state, KINDS[state]), state === 'busted' || inContract ? undefined : buttons];
 }
 
 export async function trades(query: URLSearchParams) {
@@ -43,5 +35,5 @@ export async function trades(query: URLSearchParams) {
   const { debts } = await admin<{ debts: { participant: number; account: string; asset: string; amount: string }[] }>('GET', 'debts');
   const owed = debts.map(({ participant, account, asset, amount }) => [make('a', { href: `#participants/${participant}` }, account), `${decimal(amount)} ${asset}`]);
   const debtors = debts.length > 0 ? [panel('Debts after busts and corrections', [], table(['Account', '>Owes'], owed, ''))] : [];
-  return [...debtors, panel('Trades of the day', [], table(titles, all.map(row), 'There are no trades.'), pages('trades', query, all[PAGE_SIZE - 1]?.id))];
+  return [...debtors, panel('Trades of the day', [], table(titles, all.map(row), query.has('search') ? 'No trade matches.' : 'There are no trades.'), pages('trades', query, all[PAGE_SIZE - 1]?.id))];
 }

@@ -91,7 +91,7 @@ class Dialog {
     this.instead.replaceChildren(...content.filter((child) => child !== undefined));
     this.answer.remove();
     this.back.textContent = name === 'review' ? 'Back' : 'Close';
-    this.confirm.textContent = name === 'unresolved' ? 'Send again' : name === 'fields' && review ? 'Continue' : submit;
+    this.confirm.textContent = name === 'unresolved' ? 'Send again' : name === 'fields' && review ? 'Review' : submit;
     if (name === 'done') this.buttons.replaceWith(this.back);
     // The focus leaves the button, so that a second Enter does not confirm what the user has not read.
     if (name !== 'fields') (name === 'done' ? this.back : this.instead).focus();

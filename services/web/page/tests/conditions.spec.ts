@@ -61,4 +61,19 @@ test('both kinds of order are placed, changed, triggered and cancelled', async (
     await page.locator('#cancel-all').click();
     await expect(page.locator('#cancel-all')).toBeHidden();
   }
+
+  // A trailing stop triggers into an empty book, and then into a bid so low that it starts an auction.
+  await exchange.admin('instruments', { symbol: 'XBT-USD', base: 'BTC', quote: 'USD', tick: '0.01', lot: '0.0001', corridor: '3' });
+  const send = (token: string, order: object) => call(`${api}/v1/order`, token, { symbol: 'XBT-USD', quantity: '0.001', ...order });
+  const tradeAt = (price: string) => send(buyer, { side: 'buy', price }).then(() => send(seller, { side: 'sell', price }));
+  const trail = () => send(own, { side: 'sell', orderType: 'stop', trailingBasisPoints: 10 });
+  await tradeAt('1000');
+  await trail();
+  await tradeAt('995');
+  await expect(rows.first()).toContainText('triggered, then cancelled: no bid');
+  await trail();
+  await send(buyer, { side: 'buy', price: '955' });
+  await tradeAt('990');
+  await page.getByRole('button', { name: /^Open/ }).click();
+  await expect(rows).toHaveText([/stop, trailing 0.1 %, triggeredmarket/]);
 });

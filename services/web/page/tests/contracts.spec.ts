@@ -1,8 +1,8 @@
 // Contracts on both pages, from their listing to the payment.
 
-import { call, checkLook, expect, go, instruct, row, signIn, test, type Exchange } from './exchange';
+import { call, checkLook, expect, go, instruct, proceed, row, signIn, test, type Exchange } from './exchange';
 
-const QUESTION = 'Will it rain in <b>Oslo</b> on Friday?';
+const QUESTION = `Will it rain in <b>Oslo</b> on Friday${', and also on the day after that'.repeat(5)}?`;
 const EXPIRY = '2100-01-01T12:00';
 
 /** Customers with 100 USD each, on an exchange without instruments. Returns their tokens. */
@@ -19,31 +19,42 @@ async function customers({ admin }: Exchange, accounts: string[]): Promise<strin
 
 test('a question is listed, traded from two accounts, closed with the button, settled and paid', async ({ page: yes, context, exchange }) => {
   const { api, admin } = exchange.nodes[0];
-  const tokens = await customers(exchange, ['ada', 'bob', 'eve']);
+  const tokens = await customers(exchange, ['ada', 'bob', 'eve', 'max']);
   const [operator, no] = [await context.newPage(), await context.newPage()];
   await signIn(operator, admin, exchange.keys[0]);
   await go(operator, 'Contracts');
-  await instruct(operator, 'List a contract', { symbol: 'RAIN', description: QUESTION, expiryTime: EXPIRY, waitSeconds: '0', makerFee: '0', takerFee: '1' });
+  await instruct(operator, 'List a contract', { symbol: 'RAIN', description: QUESTION, rules: 'Drizzle counts.', expiryTime: EXPIRY, waitSeconds: '0', makerFee: '0', takerFee: '1' });
   await expect(row(operator, 'Contracts', 'RAIN')).toContainText(QUESTION);
 
   await no.bringToFront();
   await no.goto(`${api}/#token=${tokens[1]}`);
   await expect(no.locator('#contract h2')).toHaveText(QUESTION);
+  await no.getByText('Rules', { exact: true }).click();
+  await expect(no.getByText('Drizzle counts.')).toBeVisible();
   await expect(no.getByRole('radio', { name: 'Stop', exact: true })).toBeHidden();
   for (const name of ['No', 'Limit']) await no.getByRole('radio', { name, exact: true }).check();
   await no.getByLabel('Price of No').fill('1.2');
   await expect(no.locator('#warning')).toHaveText('Enter a price above 0 and below 1.');
   await expect(no.locator('#place')).toBeDisabled();
-  await no.getByLabel('Price of No').fill('0.4');
+  await no.getByLabel('Price of No').fill('0.3');
   await no.locator('#ticket [name=quantity]').fill('10');
-  await expect(no.locator('#preview dd')).toHaveText([/^4\.0\d USD$/, '10.00 USD']);
-  await no.getByRole('button', { name: 'Buy 10 No at 0.4' }).click();
-  await expect(no.locator('#mine li')).toContainText('0.60, No at 0.40');
+  await expect(no.locator('#preview dd')).toHaveText([/^3\.0\d USD$/, '10.00 USD']);
+  await no.getByRole('button', { name: 'Buy 10 No at 0.3' }).click();
+  await expect(no.locator('#mine li')).toContainText(/Buy 10 No in RAIN.*0\.30/);
+  const dialog = no.getByRole('dialog');
+  await no.getByRole('button', { name: /^Change/ }).click();
+  await expect(dialog.getByLabel('Price of No')).toHaveValue('0.3');
+  await dialog.getByLabel('Price of No').fill('0.4');
+  await dialog.getByRole('button', { name: 'Change' }).click();
+  await expect(no.locator('#mine li')).toContainText(/Buy 10 No in RAIN.*0\.40/);
 
   // The fee is 1 % of the cheaper answer's price.
   await yes.bringToFront();
   await yes.goto(`${api}/#token=${tokens[0]}`);
   await expect(yes.locator('#contract h2')).toHaveText(QUESTION);
+  await yes.getByLabel('Or spend, USD').fill('3');
+  await expect(yes.locator('#preview dd')).toHaveText(['3.02 USD', '5.00 USD']);
+  await yes.getByLabel('Or spend, USD').fill('');
   await yes.locator('#ticket [name=quantity]').fill('10');
   await expect(yes.locator('#preview dd')).toHaveText(['6.04 USD', '10.00 USD']);
   await yes.getByRole('button', { name: 'Buy 10 Yes at the market' }).click();
@@ -52,22 +63,54 @@ test('a question is listed, traded from two accounts, closed with the button, se
 
   await no.bringToFront();
   await expect(row(no, 'Positions').locator('td')).toContainText(['10 No', '0.40', '4.00 USD']);
-  const [close, answer] = [no.getByRole('button', { name: 'Close RAIN in bob' }), no.locator('#positions .answer')];
+  const close = no.getByRole('button', { name: 'Close RAIN in bob' });
+  const confirm = async (outcome: string) => {
+    await dialog.getByRole('button', { name: 'Close the position' }).click();
+    await expect(dialog.getByRole('status')).toHaveText(outcome);
+    await no.keyboard.press('Escape');
+  };
+  const sell = (token: string, price: string, quantity: string) => call(`${api}/v1/order`, token, { symbol: 'RAIN', side: 'sell', price, quantity });
   await close.click();
-  await expect(answer).toContainText('Nothing of your position in RAIN was closed');
-  await call(`${api}/v1/order`, tokens[2]!, { symbol: 'RAIN', side: 'sell', price: '0.7', quantity: '20' });
+  await dialog.getByLabel('Lowest price of No').fill('0.01');
+  await dialog.getByRole('button', { name: 'Review' }).click();
+  await expect(dialog.getByRole('alert')).toContainText('“Lowest price of No” finds no order in the book');
+  await no.keyboard.press('Escape');
+
+  await sell(tokens[1]!, '0.65', '10');
   await close.click();
-  await expect(answer).toHaveText('Your position in RAIN is closed.');
+  await proceed(dialog);
+  await confirm('Nothing was traded. One of your own open orders is in the way: cancel it first. You still hold 10 No in RAIN.');
+  await no.locator('#cancel-all').click();
+  await expect(no.locator('#cancel-all')).toBeHidden();
+
+  // The offer that was shown is taken by someone else, and only a far worse one is left.
+  await sell(tokens[2]!, '0.99', '10');
+  await sell(tokens[2]!, '0.7', '10');
+  await close.click();
+  await proceed(dialog);
+  await expect(dialog.locator('dd')).toHaveText(['10 of 10 No', '0.30', '3.00 USD', '0.03 USD', '4.00 USD']);
+  await checkLook(no, 'close');
+  await call(`${api}/v1/order`, tokens[3]!, { symbol: 'RAIN', side: 'buy', price: '0.7', quantity: '10' });
+  await confirm('Nothing was traded. The book had no more orders at your price. You still hold 10 No in RAIN.');
+
+  await sell(tokens[2]!, '0.7', '20');
+  await close.click();
+  await proceed(dialog);
+  await confirm('10 was traded. Your position in RAIN is closed.');
   await expect(row(no, 'Positions')).toHaveCount(0);
   await expect(no.locator('#holdings dd')).toHaveText('98.97 USD');
   await no.getByRole('button', { name: 'History' }).click();
-  await expect(no.locator('#mine li').first()).toContainText('reduce only');
+  await expect(no.locator('#mine li').first()).toContainText(/Sell 10 No in RAIN.*reduce only0\.30/);
+  await call(`${api}/v1/order`, tokens[1]!, { symbol: 'RAIN', side: 'buy', price: '0.5', quantity: '1' });
+  await sell(tokens[1]!, '0.5', '1');
+  await no.getByRole('button', { name: 'Fills' }).click();
+  await expect(no.locator('#mine li'), 'both sides of a trade with her own order').toHaveText([/Buy 1 (Yes|No) /, /Buy 1 (Yes|No) /, /Sell 10 No in RAINtaker0\.30/, /Buy 10 No in RAINmaker0\.40/]);
 
   await operator.bringToFront();
   await instruct(operator, 'End RAIN');
   await yes.bringToFront();
   await expect(yes.locator('#contract')).toContainText('Positions are paid when the exchange names the result.');
-  await expect(row(yes, 'Positions').locator('td')).toContainText(['+1.00 USD', 'awaits settlement']);
+  await expect(row(yes, 'Positions').locator('td')).toContainText(['−1.00 USD', 'awaits settlement']);
   await expect(yes.locator('#place')).toBeDisabled();
   await expect(yes.locator('#warning')).toHaveText('Trading in this contract has ended.');
 
@@ -83,7 +126,17 @@ test('a question is listed, traded from two accounts, closed with the button, se
     await yes.reload();
   }
   await go(yes, 'Account');
-  await expect(row(yes, 'Settlements', 'RAIN')).toContainText('10.00 USD');
+  await expect(row(yes, 'Closed positions', 'RAIN')).toContainText('10 Yes6.00 USD10.00 USD+4.00 USD');
+
+  const loser = await context.newPage();
+  await loser.goto(`${api}/#token=${tokens[2]}`);
+  await expect(loser.locator('.paid')).toHaveText('Your position has lost. It cost 6.00 USD, and paid nothing.');
+  await go(loser, 'Account');
+  await expect(row(loser, 'Closed positions', 'RAIN')).toContainText('20 No6.00 USD0.00 USD−6.00 USD');
+  await checkLook(loser, 'lost');
+  await go(loser, 'Markets');
+  await loser.getByLabel('Search').fill('OSLO');
+  await expect(row(loser, 'Contracts')).toContainText('settled');
 });
 
 test('contracts are searched and paged, and one with another cap has the ordinary form', async ({ page, exchange }) => {
@@ -111,4 +164,10 @@ test('contracts are searched and paged, and one with another cap has the ordinar
   await expect(page.locator('#preview dd')).toHaveText(['30.00 USD', '50.00 USD']);
   await page.getByRole('button', { name: 'Sell 1 SNOW at 20' }).click();
   await expect(page.locator('#holdings dd')).toHaveText('70.00 USD');
+
+  // The address keeps the contract. An order for No keeps its words, though its question is not among those that the page has loaded.
+  await call(`${exchange.nodes[0].api}/v1/order`, token!, { symbol: 'DAY-30', side: 'sell', price: '0.6', quantity: '10' });
+  await page.reload();
+  await expect(page.locator('#symbol')).toHaveText('SNOW');
+  await expect(page.locator('#mine li').first()).toContainText(/Buy 10 No in DAY-30.*0\.40/);
 });

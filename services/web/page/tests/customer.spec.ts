@@ -1,7 +1,8 @@
 // From an empty exchange to a customer who is paid out, with no file edited and no restart.
 
 import type { Page } from '@playwright/test';
-import { call, checkLook, complete, expect, go, instruct, row, signIn, submit, test } from './exchange';
+import { call, checkLook, complete, expect, fill, go, instruct, row, signIn, submit, test } from './exchange';
+import { submitRepeatedly } from './repeating';
 
 async function trade(page: Page, symbol: string, side: 'Buy' | 'Sell', enterQuantity: () => Promise<void>) {
   await go(page, 'Markets');
@@ -69,7 +70,7 @@ test('a customer deposits, buys BTC for USD, loses its web node, sells for EUR a
   await expect(row(customer, 'Portfolio', /^EUR/)).toContainText('449.10');
   await submit(customer, 'Set up withdrawals');
   await customer.getByRole('button', { name: 'Complete onboarding' }).click();
-  await complete(customer, 'Withdraw', { amount: '449.10', currency: 'EUR' });
+  await submitRepeatedly((await fill(customer, 'Withdraw', { amount: '449.10', currency: 'EUR' })).locator('form'), /funding\/withdrawals$/);
   await expect(row(customer, 'Deposits and withdrawals', '449.10 EUR')).toContainText('paid');
   await expect(row(customer, 'Portfolio', '449.10')).toHaveCount(0);
   await expect(row(customer, 'Portfolio', /^USD/)).toContainText('499.00');

@@ -1,4 +1,4 @@
-// An exchange without assets, instruments or customers: two web nodes, two operators with keys, and the payment service with its sandbox.
+// An exchange without assets, instruments or customers: two web nodes, three operators with keys, and the payment service with its sandbox.
 
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
@@ -13,9 +13,11 @@ import { checkContrast, checkLayout } from './look';
 export interface Exchange {
   /** The payment service uses the first. The second has a process of its own. */
   nodes: [WebNode, WebNode];
-  /** The keys of `operator-1` and `operator-2`. Raising a limit needs both. */
+  /** The keys of `operator-1` and `operator-2`. The permissions in the option `needsTwo` need both. */
   keys: [string, string];
-  /** Sends a request of the first operator: a POST if it has a body. */
+  /** The key of `operator-3`, who may only sign customers up. */
+  signupKey: string;
+  /** Sends a request of the first operator: a POST if it has a body. The second operator approves it if that is needed. */
   admin: (path: string, body?: object) => Promise<any>;
   /** Starts the payment service and the sandbox, and returns the address of the sandbox. */
   startPayments: () => Promise<string>;
@@ -46,8 +48,9 @@ async function freeAddresses(count: number): Promise<string[]> {
 
 const newToken = () => randomBytes(16).toString('hex');
 
-export const test = base.extend<{ exchange: Exchange }>({
-  exchange: async ({}, use, info) => {
+export const test = base.extend<{ exchange: Exchange; needsTwo: string[] }>({
+  needsTwo: [['nodes'], { option: true }],
+  exchange: async ({ needsTwo }, use, info) => {
     const cwd = mkdtempSync(join(tmpdir(), 'lockstep-exchange-'));
     const read = (name: string) => readFileSync(join(cwd, name), 'utf8');
     const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
@@ -62,9 +65,10 @@ export const test = base.extend<{ exchange: Exchange }>({
 
     run('init', '--wallet');
     const [address, api, admin, payments, sandbox] = await freeAddresses(5);
-    const operators = ['operator-1', 'operator-2'].map((name) => {
+    const operators = ['operator-1', 'operator-2', 'operator-3'].map((name) => {
+      const may = name === 'operator-3' ? ['signup'] : ['market', 'money', 'members', 'nodes'];
       const key = /^key = .*$/m.exec(run('operator', name, '--key', `${name}.key`))?.[0];
-      return { entry: `[[operator]]\nname = "${name}"\n${key}\nmay = ["market", "money", "members", "nodes"]`, key: read(`${name}.key`).trim().split('\n').at(-1)! };
+      return { entry: `[[operator]]\nname = "${name}"\n${key}\nmay = ${JSON.stringify(may)}`, key: read(`${name}.key`).trim().split('\n').at(-1)! };
     });
     const nodesOfInit = read('cluster.toml').split('[[currency]]')[0]!;
     const callerToken = newToken();
@@ -91,19 +95,24 @@ export const test = base.extend<{ exchange: Exchange }>({
       [web]
       payments = { url = "http://${payments}", token = "payments.token" }
       [operators]
-      two = ["nodes"]
+      two = ${JSON.stringify(needsTwo)}
       ${operators.map(({ entry }) => entry).join('\n')}`,
     );
     const ofInit = (key: string) => `http://${new RegExp(`^${key} = "(.+?)"`, 'm').exec(nodesOfInit)?.[1]}`;
     const nodes: Exchange['nodes'] = [{ api: ofInit('api'), admin: ofInit('admin') }, { api: `http://${api}`, admin: `http://${admin}` }];
-    const keys = operators.map(({ key }) => key) as Exchange['keys'];
+    const [first, second, signupKey] = operators.map(({ key }) => key) as [string, string, string];
+    const keys: Exchange['keys'] = [first, second];
 
     try {
       const cluster = start('cluster', 'up', '--patience', '120', '--on-exit', 'leave');
       const walletToken = (await addressOf(cluster)).split('#token=')[1]!;
       cluster.stdout!.resume();
       for (const node of nodes) await expect(() => call(`${node.admin}/admin/v1/assets`, keys[0])).toPass({ timeout: 60_000 });
-      const admin: Exchange['admin'] = (path, body) => call(`${nodes[0].admin}/admin/v1/${path}`, keys[0], body && { ...body, reason: 'set-up' });
+      const admin: Exchange['admin'] = async (path, body) => {
+        const answer = await call(`${nodes[0].admin}/admin/v1/${path}`, first, body && { ...body, reason: 'set-up' });
+        if (answer.status === 'needsApproval') await call(`${nodes[0].admin}/admin/v1/approvals/${answer.approval}`, second, {});
+        return answer;
+      };
       const startPayments = async () => {
         for (const account of ['clearing-sandbox', 'payments-fees', 'payments-bank', 'payments-debts']) {
           await admin('accounts', { participant: 1, account });
@@ -126,7 +135,7 @@ export const test = base.extend<{ exchange: Exchange }>({
         for (const server of [sandbox, payments]) await expect(() => fetch(`http://${server}/`)).toPass({ timeout: 60_000 });
         return `http://${sandbox}`;
       };
-      await use({ nodes, keys, admin, startPayments });
+      await use({ nodes, keys, signupKey, admin, startPayments });
     } finally {
       for (const [child, ended] of running) {
         child.kill('SIGINT');
@@ -163,14 +172,29 @@ export const go = (page: Page, view: string) => page.getByRole('navigation', { n
 /** The rows of a panel that have this text. */
 export const row = (page: Page, panel: string, text: string | RegExp = '') => page.getByRole('region', { name: panel, exact: true }).locator('tbody tr', { hasText: text });
 
-/** Presses a button, fills the fields of its dialog by their names, and submits it. */
-export async function submit(page: Page, button: string, values: Record<string, string> = {}): Promise<Locator> {
+/** Presses a button, and fills the fields of its dialog by their names. */
+export async function fill(page: Page, button: string, values: Record<string, string> = {}): Promise<Locator> {
   await page.getByRole('button', { name: button, exact: true }).click();
   const dialog = page.getByRole('dialog');
   for (const [name, value] of Object.entries(values)) {
     const field = dialog.locator(`[name=${name}]`).last();
     await ((await field.evaluate(({ tagName }) => tagName === 'SELECT')) ? field.selectOption(value) : field.fill(value));
   }
+  return dialog;
+}
+
+/** Goes on to the dialog's review, if it has one. */
+export async function proceed(dialog: Locator) {
+  const button = dialog.locator('[type=submit]');
+  if ((await button.textContent()) !== 'Review') return;
+  await button.click();
+  await expect(dialog.getByRole('button', { name: 'Back' })).toBeVisible();
+}
+
+/** Presses a button, fills its dialog, and submits it. */
+export async function submit(page: Page, button: string, values: Record<string, string> = {}): Promise<Locator> {
+  const dialog = await fill(page, button, values);
+  await proceed(dialog);
   await dialog.locator('[type=submit]').click();
   return dialog;
 }

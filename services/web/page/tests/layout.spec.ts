@@ -27,7 +27,7 @@ for (const colorScheme of ['light', 'dark'] as const) {
         if (stopPrice) await page.locator('#ticket [name=stopPrice]').fill((bid + stopPrice).toFixed(2));
         await page.locator('#ticket [name=quantity]').fill(quantity);
         await page.locator('#place').click();
-        await expect(page.locator('#place')).toBeEnabled();
+        await expect(page.locator('#answer')).not.toHaveText('Sending…');
         await expect(page.locator('#answer')).toHaveClass(answer, { timeout: 5_000 });
       }).toPass({ timeout: 180_000 });
     }

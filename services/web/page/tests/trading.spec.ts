@@ -104,6 +104,8 @@ test('the live mark follows the age of the data, though the connection stays ope
   process.kill(web!, 'SIGSTOP');
   try {
     await expect(page.locator('#connection')).toHaveText(/^no data for \d+ s$/);
+    await expect(page.locator('#health')).toBeHidden();
+    await expect(page.locator('#cluster')).toContainText('This page has no fresh data', { useInnerText: true });
     await expect(page.locator('#place')).toBeDisabled();
     await expect(page.locator('#warning')).toHaveText('Orders can be sent again as soon as the data is live.');
   } finally {

@@ -1,0 +1,108 @@
+// Both pages show only what they know, and only to the user who is signed in.
+
+import type { Page } from '@playwright/test';
+import { call, checkLook, expect, go, instruct, openMarket, signIn, test } from './exchange';
+
+/**
+ * Makes the page note what its mark of freshness says five seconds after each message from its web node. The timer runs among the page's
+ * own, so a slow machine delays both alike.
+ */
+async function watchSilence(page: Page) {
+  await page.addInitScript(() => {
+    let timer: number | undefined;
+    const hear = () => {
+      clearTimeout(timer);
+      delete document.documentElement.dataset.afterSilence;
+      timer = window.setTimeout(() => (document.documentElement.dataset.afterSilence = document.querySelector('#connection')?.textContent ?? 'no mark'), 5_000);
+    };
+    // Both pages read every message of their web node with one of these.
+    const [parse, json] = [JSON.parse, Response.prototype.json];
+    JSON.parse = (text, reviver) => (String(text).includes('"channel"') && hear(), parse(text, reviver));
+    Response.prototype.json = function () {
+      return json.call(this).finally(hear);
+    };
+  });
+}
+
+test('with their web node frozen and the leader killed, both pages say within five seconds that they have no data, and recover', async ({ page, context, exchange }) => {
+  const { nodes: [, { api, admin: address }], keys, admin } = exchange;
+  const [token] = await openMarket(exchange, ['ada']);
+  await call(`${address}/admin/v1/trust`, keys[0], { reason: 'set-up' });
+  const trader = await context.newPage();
+  for (const one of [page, trader]) await watchSilence(one);
+  await trader.goto(`${api}/#token=${token}`);
+  await signIn(page, address, keys[0]);
+  const verdict = page.getByText(/^Trading continues/);
+  await expect(verdict).toBeVisible();
+  await expect(trader.locator('#place')).toBeEnabled();
+
+  const { cluster } = await admin('overview');
+  const [web, leader] = ['web-2', cluster.leader].map((wanted) => cluster.nodes.find(({ name }: { name: string }) => name === wanted).process);
+  process.kill(web, 'SIGSTOP');
+  try {
+    process.kill(leader, 'SIGKILL');
+    for (const one of [trader, page]) await expect(one.locator('html')).toHaveAttribute('data-after-silence', /^no data for \d+ s$/);
+    await expect(verdict).toBeHidden();
+    await expect(page.getByText('This page has no fresh data')).toBeVisible();
+    await expect(trader.locator('#place')).toBeDisabled();
+    await checkLook(page, 'stale');
+  } finally {
+    process.kill(web, 'SIGCONT');
+  }
+  await expect(verdict).toContainText(cluster.leader);
+  await expect(verdict).toBeVisible();
+  await expect(trader.locator('#place')).toBeEnabled();
+});
+
+test('a session ends at sign-out, and each user gets only her own results and actions', async ({ page, exchange }) => {
+  const { nodes: [{ api, admin: address }, other], keys, signupKey, admin } = exchange;
+  const [token] = await openMarket(exchange, ['ada']);
+  await admin('instruments', { symbol: 'ACME', quote: 'USD', tick: '0.01', lot: '1' });
+  const overview = page.waitForRequest(/admin\/v1\/overview$/);
+  await signIn(page, address, keys[0]);
+  const headers = { authorization: (await (await overview).headerValue('authorization'))! };
+  const statusAt = async (node: string) => (await fetch(`${node}/admin/v1/overview`, { headers })).status;
+  expect(await statusAt(address)).toBe(200);
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await expect.poll(() => statusAt(address)).toBe(401);
+  expect(await statusAt(other.admin)).toBe(401);
+
+  await signIn(page, address, signupKey);
+  await expect(page.getByRole('navigation', { name: 'Views' }).getByRole('link')).toHaveText(['Overview', 'Participants']);
+  await expect(page.getByRole('region', { name: 'Limits of the exchange' })).toBeVisible();
+  await expect(page.getByRole('button', { name: /^Raise/ })).toHaveCount(0);
+  await go(page, 'Participants');
+  const created = await instruct(page, 'New customer', { account: 'bob' });
+  const { token: reader } = await call(`${api}/v1/keys`, created, { scopes: ['read'] });
+
+  await page.goto(api);
+  const enter = async (typed: string) => {
+    await page.getByLabel('API token').fill(typed);
+    await page.getByRole('button', { name: 'Sign in' }).click();
+  };
+  const rest = async () => {
+    await page.getByRole('radio', { name: 'Limit', exact: true }).check();
+    await page.locator('#ticket [name=price]').fill('5');
+    await page.locator('#place').click();
+    await expect(page.locator('#answer')).toHaveText('It rests in the book.');
+  };
+  await enter('wrong');
+  await expect(page.locator('#login')).toContainText('does not accept this API token');
+  await expect(page.getByLabel('API token')).toHaveValue('wrong');
+  await enter(`${token} `);
+  await rest();
+  await expect(page.locator('#mine li')).toHaveCount(1);
+  await page.getByRole('button', { name: 'ACME', exact: true }).click();
+  await expect(page.locator('#answer')).toBeEmpty();
+  await rest();
+  await page.getByRole('button', { name: /^Cancel Buy 1 ACME/ }).click();
+  await expect(page.locator('#mine-answer')).toHaveText('Cancelled: Buy 1 ACME.');
+
+  await go(page, 'Account');
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await go(page, 'Trading');
+  await enter(reader);
+  await expect(page.getByText('The key that you signed in with cannot trade.')).toBeVisible();
+  for (const part of ['#ticket', '#wallet-open']) await expect(page.locator(part)).toBeHidden();
+  for (const part of ['#answer', '#mine-answer', '#mine']) await expect(page.locator(part)).toBeEmpty();
+});

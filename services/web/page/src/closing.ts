@@ -54,7 +54,7 @@ async function remainder({ account, symbol }: Position): Promise<string> {
 
 export async function askToClose(position: Position) {
   const { account, symbol, currency } = position;
-  const [answer, all, value] = [heldAnswer(position), Big(position.quantity).abs(), await bestPrice(position)];
+  const [answer, value] = [heldAnswer(position), await bestPrice(position)];
   // A second click may have come while the price was loaded.
   if (document.querySelector('dialog[open]')) return;
   const label = answer ? `Lowest price of ${answer}` : isLong(position) ? 'Lowest price' : 'Highest price';
@@ -70,7 +70,7 @@ export async function askToClose(position: Position) {
       [label, decimal(String(values.price))],
       ['You receive', make('span', { class: 'amount' }, exactMoney(contract.proceeds, currency))],
       ['Less a fee of', exactMoney(fee, currency)],
-      [`Worth of all ${quantity(all)} at the last price`, worth],
+      ['All at the last price', worth],
     ]);
     return { content: [shown, note('This is what the book offers now. Nothing trades beyond your price.')], added: { quantity: filled } };
   };

@@ -8,7 +8,7 @@ import { dateTime, price, quantity } from './format';
 import { button, note, panel, table } from './parts';
 
 const PAGE_SIZE = 25;
-const STATES = { '': 'trading; any for a text', any: 'any, with past ones', trading: 'trading', ended: 'ended', announced: 'result announced', settled: 'settled today', removed: 'settled earlier' };
+const STATES = { '': 'trading, or all that match', any: 'all, with past ones', trading: 'trading', ended: 'ended', announced: 'result announced', settled: 'settled today', removed: 'settled earlier' };
 const SORTS = { '': 'as listed', volume: 'most traded first', expiry: 'ending first' };
 
 export class ContractList {

@@ -148,10 +148,10 @@ class Dialog {
   }
 
   private reject(error: unknown) {
-    const { once, review } = this.terms;
+    const { once } = this.terms;
     const text = inFormWords(this.form, error);
     if (once?.unresolved) this.offerRepetition(once);
-    else this.enter({ name: error instanceof OutcomeUnknown && !(review && this.stage.name === 'fields') ? 'done' : 'fields' });
+    else this.enter({ name: error instanceof OutcomeUnknown ? 'done' : 'fields' });
     this.answer.textContent = text;
     const input = this.stage.name === 'fields' ? faultyField(this.form, error) : undefined;
     const group = input?.closest('.group');

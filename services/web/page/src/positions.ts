@@ -7,7 +7,7 @@ import { instrumentLink } from './contracts';
 import { make } from './dom';
 import { dateTime, exactMoney, quantity } from './format';
 import { POSITION_TITLES, positionCells, signed, type Position } from './holding';
-import { actions, button, note, panel, table } from './parts';
+import { actions, badge, button, note, panel, table } from './parts';
 import type { Message, Stream } from './stream';
 
 /** A position, or a part of one, that a fill or a settlement has closed. */
@@ -134,7 +134,7 @@ export class Positions {
       instrumentLink(symbol, this.select),
       outcome ? `${question} – ${outcome}` : question,
       dateTime(time),
-      closedBy,
+      badge(closedBy, 'plain'),
       `${quantity(size)} ${side === 'yes' ? 'Yes' : 'No'}`,
       exactMoney(cost, currency),
       exactMoney(payment, currency),

@@ -1,6 +1,6 @@
 // What an order in a contract would cost and pay, according to the exchange's dry run.
 
-import { request, type NewOrder } from './api';
+import { causeText, OutcomeUnknown, request, type NewOrder } from './api';
 
 export interface Preview {
   filledQuantity: string;
@@ -9,7 +9,11 @@ export interface Preview {
   contract: { cost: string; payout: string; proceeds: string };
 }
 
-export const dryRun = (order: NewOrder) => request<Preview>('POST', '/v1/order', { ...order, dryRun: true });
+export const dryRun = (order: NewOrder) =>
+  request<Preview>('POST', '/v1/order', { ...order, dryRun: true }).catch((error: unknown) => {
+    // The client takes every POST for a write, but a dry run has no outcome to be in doubt about.
+    throw error instanceof OutcomeUnknown ? new Error(causeText(error.detail)) : error;
+  });
 
 /** Milliseconds between two dry runs, so that typing and a busy book do not use up the key's rate. */
 const PAUSE = 400;

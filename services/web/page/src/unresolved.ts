@@ -19,6 +19,9 @@ export const EARLIER = 'This is the outcome of your earlier request.';
 
 const stillUnknown = (cause: string) => new Error(`The outcome is unknown. Send it again unchanged: it will not be executed twice. ${cause}`);
 
+/** The ids of the requests that are in flight. A form can be closed and opened again meanwhile. */
+const inFlight = new Set<string>();
+
 /** The requests of one form, of which at most one is unresolved. */
 export class Submission<Body = unknown> {
   private readonly slot?: string;
@@ -56,6 +59,8 @@ export class Submission<Body = unknown> {
   async send<Result>(body: Body, send: Sender<Body, Result>): Promise<Result> {
     const earlier = this.unresolved;
     let attempt = earlier ?? { id: newId(), body };
+    if (inFlight.has(attempt.id)) throw new Error('The earlier request is still under way: wait for its answer.');
+    inFlight.add(attempt.id);
     // The user may reload the page while the request is in flight.
     if (!earlier) this.keep({ ...attempt, firstAttemptDay: client().latest?.day });
     try {
@@ -74,6 +79,8 @@ export class Submission<Body = unknown> {
       // Either the outcome is known, or the id has expired with its trading day and the user is told to check.
       this.resolve();
       throw error;
+    } finally {
+      inFlight.delete(attempt.id);
     }
   }
 }

@@ -48,9 +48,10 @@ async function freeAddresses(count: number): Promise<string[]> {
 
 const newToken = () => randomBytes(16).toString('hex');
 
-export const test = base.extend<{ exchange: Exchange; needsTwo: string[] }>({
+export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape: 'development' | 'three-hosts' }>({
+  shape: ['development', { option: true }],
   needsTwo: [['nodes'], { option: true }],
-  exchange: async ({ needsTwo }, use, info) => {
+  exchange: async ({ needsTwo, shape }, use, info) => {
     const cwd = mkdtempSync(join(tmpdir(), 'lockstep-exchange-'));
     const read = (name: string) => readFileSync(join(cwd, name), 'utf8');
     const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
@@ -63,7 +64,7 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[] }>({
       return child;
     };
 
-    run('init', '--wallet');
+    run('init', '--wallet', '--shape', shape);
     const [address, api, admin, payments, sandbox] = await freeAddresses(5);
     const operators = ['operator-1', 'operator-2', 'operator-3'].map((name) => {
       const may = name === 'operator-3' ? ['signup'] : ['market', 'money', 'members', 'nodes'];

@@ -47,7 +47,7 @@ test("each of the traders' forms acts once", async ({ page, exchange }) => {
   await page.locator('#wallet-close').click();
   await fillTransfer(page);
   await submitRepeatedly(page.locator('#transfer-form'), /balance_transfer$/);
-  await expect(page.locator('#transfer-answer')).toContainText('100.00 USD sent to ada:savings.');
+  await expect(page.locator('#transfer-answer')).toContainText('100 USD sent to ada:savings.');
   await page.locator('#wallet-close').click();
 
   // An equal transfer is a new one once the user has entered it anew, and its id survives a reload.
@@ -89,7 +89,7 @@ test("each of the operators' forms acts once", async ({ page, exchange }) => {
   const forms: [string, [string, Record<string, string>?][]][] = [
     ['market', [
       ['List an instrument', { symbol: 'ACME', quote: 'USD', tick: '0.01', lot: '1' }],
-      ['Halt BTC-USD'], ['Resume BTC-USD'], ['Phase BTC-USD'], ['Change BTC-USD', { minimumValue: '1' }], ['Reference BTC-USD', { price: '1000' }], ['Cancel orders in BTC-USD'],
+      ['Halt BTC-USD'], ['Phase BTC-USD'], ['Resume BTC-USD'], ['Change BTC-USD', { minimumValue: '1' }], ['Reference BTC-USD', { price: '1000' }], ['Cancel orders in BTC-USD'],
     ]],
     ['trades', [[`Correct trade ${trade}`, { price: '900' }], [`Bust trade ${trade}`]]],
     ['contracts', [

@@ -21,6 +21,7 @@ export class Heartbeat {
 
   constructor(
     private readonly onState: (state: Overview) => void,
+    private readonly onRecovery: () => void,
     private readonly onDenied: (error: unknown) => void,
   ) {
     setInterval(() => this.pending > 0 || document.hidden || void this.refresh(), INTERVAL);
@@ -32,9 +33,11 @@ export class Heartbeat {
     const own = ++this.sent;
     const state = await admin<Overview>('GET', 'overview');
     if (own < this.applied) return;
+    const wasOld = this.state !== undefined && Date.now() - this.heardAt > OLD_AFTER;
     [this.state, this.heardAt, this.applied] = [state, Date.now(), own];
     this.check();
     this.onState(state);
+    if (wasOld) this.onRecovery();
   }
 
   stop() {

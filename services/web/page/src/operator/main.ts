@@ -60,7 +60,8 @@ function showState(state: Overview) {
   patch(find('#alerts'), alerts(state));
 }
 
-const heartbeat = new Heartbeat(showState, () => void leave('The exchange no longer accepts your key.'));
+// A view that was requested before an outage would show the cluster as it was then, so it is requested anew.
+const heartbeat: Heartbeat = new Heartbeat(showState, () => void draw(), () => void leave('The exchange no longer accepts your key.'));
 
 const draw = keepDrawn(find('#view'), async () => {
   try {

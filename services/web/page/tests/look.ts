@@ -46,6 +46,8 @@ function findFaults(): string[] {
 
 /** Nothing may be cut off or overlap. A picture of the page is kept in test-results. */
 export async function checkLayout(page: Page, state: string) {
+  // The operators' notice of an outcome stays at the top, and is meant to cover what scrolls beneath it.
+  await page.evaluate(() => scrollTo(0, 0));
   await page.screenshot({ path: test.info().outputPath(`${state}.png`), fullPage: true });
   expect.soft(await page.evaluate(findFaults), state).toEqual([]);
 }

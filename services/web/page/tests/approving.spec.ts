@@ -1,6 +1,7 @@
 // What both operators are shown before money moves.
 
 import { call, checkLook, expect, fill, go, instruct, openMarket, proceed, row, signIn, test } from './exchange';
+import { INSTRUCTIONS, submitRepeatedly } from './repeating';
 
 test.use({ needsTwo: ['money'], locale: 'de-DE', timezoneId: 'Asia/Kolkata' });
 
@@ -17,7 +18,7 @@ test('both operators see who gets how much, and an amount is never guessed', asy
     await second.bringToFront();
     await row(second, 'Approvals', what).getByRole('button', { name: /^Approve/ }).click();
     for (const text of shown) await expect(approval).toContainText(text);
-    await approval.getByRole('button', { name: 'Approve' }).click();
+    await submitRepeatedly(approval.locator('form'), INSTRUCTIONS);
     await expect(approval).toHaveCount(0);
     await page.bringToFront();
   };
@@ -55,7 +56,8 @@ test('both operators see who gets how much, and an amount is never guessed', asy
   await proceed(dialog);
   for (const text of effects) await expect(dialog).toContainText(text);
   await checkLook(page, 'settlement');
-  await dialog.getByRole('button', { name: 'Announce the result' }).click();
+  await submitRepeatedly(dialog.locator('form'), INSTRUCTIONS);
+  expect((await admin('approvals')).approvals).toHaveLength(1);
   await expect(row(page, 'SNOW')).toContainText('result awaits approval');
   await expect(page.getByRole('button', { name: 'Settle SNOW' })).toHaveCount(0);
   await checkLook(page, 'contract');

@@ -2,9 +2,8 @@
 
 import type { Page } from '@playwright/test';
 import { call, checkLook, expect, fill, openMarket, proceed, signIn, test } from './exchange';
-import { loseAnswers, submitRepeatedly } from './repeating';
+import { INSTRUCTIONS, loseAnswers, submitRepeatedly } from './repeating';
 
-const INSTRUCTIONS = /admin\/v1\/instructions$/;
 const QUESTION = { currency: 'USD', tick: '0.01', cap: '1', expiryTime: Date.parse('2100-01-01T12:00') };
 
 async function fillTransfer(page: Page) {

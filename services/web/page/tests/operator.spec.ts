@@ -11,6 +11,8 @@ test('a market is halted, resumed, changed, listed and delisted while a trader h
   const trader = await context.newPage();
   await trader.goto(`${api}/#token=${token}`);
   await expect(trader.locator('#holdings')).toContainText('1 BTC');
+  // Chromium draws a tab in the background seldom, and each click waits for frames.
+  await page.bringToFront();
   await page.goto(admin);
   await page.getByLabel('Operator key').fill('wrong');
   await page.getByRole('button', { name: 'Sign in' }).click();

@@ -2,6 +2,9 @@
 
 import { expect, type Locator, type Page } from '@playwright/test';
 
+/** Where the operators' page sends what it has signed. */
+export const INSTRUCTIONS = /admin\/v1\/instructions$/;
+
 /**
  * Passes the requests that change something on, and replaces their responses by a 502. The page's clock jumps ahead, so that its client
  * gives up at once. Returns the function that ends this.

@@ -6,10 +6,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addressOf, LOCKSTEP } from './demo';
+import { fill, proceed, row } from './exchange';
 import { checkContrast, checkLayout } from './look';
+import { submitRepeatedly } from './repeating';
 
-const test = base.extend<{ address: string }>({
-  address: async ({}, use) => {
+const test = base.extend<{ addresses: { address: string; admin: string } }>({
+  addresses: async ({}, use) => {
     const cwd = mkdtempSync(join(tmpdir(), 'lockstep-wallet-'));
     execFileSync(LOCKSTEP, ['init', '--wallet'], { cwd });
     const config = join(cwd, 'cluster.toml');
@@ -20,7 +22,7 @@ const test = base.extend<{ address: string }>({
     try {
       const address = await addressOf(cluster);
       cluster.stdout.resume();
-      await use(address);
+      await use({ address, admin: `http://${/^admin = "(.+?)"/m.exec(text)?.[1]}` });
     } finally {
       cluster.kill('SIGINT');
       await ended;
@@ -29,7 +31,7 @@ const test = base.extend<{ address: string }>({
   },
 });
 
-test('without instruments the page is a wallet, which keeps every digit and every character', async ({ page, address }) => {
+test('without instruments the page is a wallet, which keeps every digit and every character', async ({ page, addresses: { address } }) => {
   const [origin, token] = address.split('#token=') as [string, string];
   await page.goto(origin);
   const wallet = page.getByRole('region', { name: 'Wallet' });
@@ -60,4 +62,15 @@ test('without instruments the page is a wallet, which keeps every digit and ever
     await checkLayout(page, `${width}`);
   }
   await checkContrast(page, 'wallet');
+});
+
+test('a deposit acts once also in a cluster without operators, where nothing is signed', async ({ page, addresses: { admin } }) => {
+  await page.goto(`${admin}/#assets`);
+  await page.getByLabel('Operator key').fill('anna');
+  await page.getByRole('button', { name: 'Sign in' }).click();
+  const dialog = await fill(page, 'Deposit', { account: '1', asset: 'USD', amount: '10', reason: 'wire' });
+  await proceed(dialog);
+  await submitRepeatedly(dialog.locator('form'), /admin\/v1\/movements$/);
+  await expect(page.locator('#outcome')).toContainText('Done before, and not repeated');
+  await expect(row(page, 'Assets', 'USD')).toContainText('1,000,010.00');
 });

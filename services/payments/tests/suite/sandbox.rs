@@ -127,7 +127,9 @@ async fn pages_show_names_as_text_and_lead_back_to_the_shop() {
     assert!(page.contains("<a href=\"https://shop.example/cart?a&quot;b\">Back</a>"), "{page}");
     let paid = sandbox.send("POST", &path, "", "result=pay").await;
     assert_eq!(paid.header("location"), Some(&*format!("https://shop.example/{id}")));
-    assert!(sandbox.send("POST", &path, "", "result=pay").await.body.contains("closed"));
+    let again = sandbox.send("POST", &path, "", "result=pay").await;
+    assert_eq!(again.header("location"), paid.header("location"));
+    assert!(sandbox.get(&path).await.body.contains("You have completed this page"));
 
     let form = "client_reference_id=<script>&amount=5000";
     let payment = sandbox.send("POST", "/dashboard/foreign-session", JSON, form).await.text("payment_intent");

@@ -1,16 +1,14 @@
 //! Pages for provider activity that the payment service does not initiate: dashboard actions, disputes by
 //! buyers' banks, and the settlement report.
 
-use super::{error_page, escape, page};
+use super::forms::{FormPage, FormRequest, Forms};
 use crate::Sandbox;
-use crate::provider::{
-    Answer, ApiError, Params, PaymentMethod, PlannedError, PlannedRefund, Provider, amount_text,
-};
+use crate::provider::{ApiError, Params, PaymentMethod, PlannedError, PlannedRefund, Provider, amount_text};
 use axum::Router;
 use axum::extract::{Path, State};
-use axum::http::header::{ACCEPT, CONTENT_TYPE};
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -20,27 +18,17 @@ const ROWS: usize = 20;
 
 pub(super) fn router() -> Router<Sandbox> {
     Router::new()
-        .route("/dashboard", get(show_dashboard))
+        .route("/dashboard", get(async |request: FormRequest| DASHBOARD.show(&request)))
         .route("/dashboard/{*action}", post(submit_dashboard))
-        .route("/disputes", get(show_disputes))
+        .route("/disputes", get(async |request: FormRequest| DISPUTES.show(&request)))
         .route("/disputes/{id}", post(submit_dispute))
         .route("/settlement.csv", get(report))
 }
 
-/// Renders an HTML form. `fields` holds the name and initial value of each text field. `buttons` holds the
-/// value and label of each submit button; the pressed button's value is posted as the parameter `result`.
-fn form(action: &str, label: &str, fields: &[(&str, &str)], buttons: &[(&str, &str)]) -> String {
-    let mut html = format!("<form method=post action=\"{action}\">{} ", escape(label));
-    for (name, value) in fields {
-        let _ = write!(html, "<label>{name}<input name={name} value=\"{value}\" size=12></label>");
-    }
-    for (result, label) in buttons {
-        let _ = write!(html, "<button name=result value={result}>{label}</button>");
-    }
-    html + "</form>"
-}
+const DASHBOARD: FormPage = FormPage { path: "/dashboard", title: "Sandbox dashboard", render: dashboard };
+const DISPUTES: FormPage = FormPage { path: "/disputes", title: "The buyers' bank", render: disputes };
 
-fn dashboard(provider: &Provider) -> String {
+fn dashboard(provider: &Provider, forms: &Forms<'_>) -> String {
     let mut html = "<p>Amounts in forms are in the smallest unit, such as cents. \
         <a href=/disputes>Disputes</a>, <a href=/settlement.csv>report</a></p><h2>Balance</h2>"
         .to_owned();
@@ -48,15 +36,25 @@ fn dashboard(provider: &Provider) -> String {
         let [available, pending] = amounts.map(|amount| amount_text(amount, &code));
         let _ = write!(html, "<p>{available} available and {pending} pending ({source_type})</p>");
     }
-    html += &form("/dashboard/pending", "New money is pending for:", &[("seconds", "60")], &[("set", "Set")]);
-    html += &form(
+    html += &forms.render(
+        "/dashboard/pending",
+        "New money is pending for:",
+        &[("seconds", "60")],
+        &[("set", "Set")],
+    );
+    html += &forms.render(
         "/dashboard/rate",
         "Convert payments:",
         &[("from", "usd"), ("to", "eur"), ("rate", "0.9")],
         &[("set", "Set")],
     );
-    html += &form("/dashboard/balance", "", &[("amount", "10000"), ("currency", "eur")], &[("add", "Add")]);
-    html += &form(
+    html += &forms.render(
+        "/dashboard/balance",
+        "",
+        &[("amount", "10000"), ("currency", "eur")],
+        &[("add", "Add")],
+    );
+    html += &forms.render(
         "/dashboard/pay-out",
         "To the platform's bank (no amount: all):",
         &[("amount", ""), ("currency", "eur")],
@@ -70,11 +68,17 @@ fn dashboard(provider: &Provider) -> String {
         let left = session.amount - provider.refunded(&id);
         let label = format!("{id} {reference} {}", amount_text(session.amount, &session.currency()));
         let action = format!("/dashboard/payments/{id}/refund");
-        html += &form(&action, &label, &[("amount", &left.to_string())], &[("refund", "Refund")]);
+        html += &if provider.dispute_of(&id).is_some_and(|dispute| !dispute.is_won()) {
+            forms.render(&action, &format!("{label}: disputed"), &[], &[])
+        } else if left == 0 {
+            forms.render(&action, &format!("{label}: refunded"), &[], &[])
+        } else {
+            forms.render(&action, &label, &[("amount", &left.to_string())], &[("refund", "Refund")])
+        };
     }
     let fields = [("client_reference_id", "other-1"), ("amount", "5000"), ("currency", "eur")];
     let buttons = [("payment", "Take a payment"), ("setup", "Save a card")];
-    html += &form("/dashboard/foreign-session", "Another program:", &fields, &buttons);
+    html += &forms.render("/dashboard/foreign-session", "Another program:", &fields, &buttons);
 
     html += "<h2>Refunds</h2>";
     for refund in provider.refunds.values().rev().take(ROWS) {
@@ -84,15 +88,15 @@ fn dashboard(provider: &Provider) -> String {
             _ => &[],
         };
         let label = format!("{} of {}: {}", refund.id, refund.payment_id(), refund.status());
-        html += &form(&format!("/dashboard/refunds/{}", refund.id), &label, &[], buttons);
+        html += &forms.render(&format!("/dashboard/refunds/{}", refund.id), &label, &[], buttons);
     }
     let buttons = [("refuse", "Reject it"), ("pending", "Keep it pending")];
-    html += &form("/dashboard/next-refund", "The next refund:", &[], &buttons);
+    html += &forms.render("/dashboard/next-refund", "The next refund:", &[], &buttons);
 
     html += "<h2>Connected accounts and transfers</h2>";
     for account in provider.accounts.values().rev().take(ROWS) {
         let button = if account.is_active { ("restrict", "Restrict") } else { ("activate", "Activate") };
-        html += &form(
+        html += &forms.render(
             &format!("/dashboard/accounts/{}", account.id),
             &account.id,
             &[],
@@ -103,16 +107,12 @@ fn dashboard(provider: &Provider) -> String {
         let (id, left) = (&transfer.id, transfer.remainder());
         let label = format!("{id} {}", amount_text(left, &transfer.currency));
         let action = format!("/dashboard/transfers/{id}/reverse");
-        html += &form(&action, &label, &[("amount", &left.to_string())], &[("reverse", "Reverse")]);
+        html += &forms.render(&action, &label, &[("amount", &left.to_string())], &[("reverse", "Reverse")]);
     }
 
     html += "<h2>Errors</h2>";
     let buttons = [("skipped", "500, not executed"), ("executed", "500, but executed")];
-    html + &form("/dashboard/next-error", "The next POST:", &[("path", "/v1/refunds")], &buttons)
-}
-
-async fn show_dashboard(State(sandbox): State<Sandbox>) -> Response {
-    page("Sandbox dashboard", &sandbox.with_provider(|provider| dashboard(provider)))
+    html + &forms.render("/dashboard/next-error", "The next POST:", &[("path", "/v1/refunds")], &buttons)
 }
 
 /// The value of the button that was pressed.
@@ -180,64 +180,33 @@ fn act(provider: &mut Provider, action: &str, params: &Params) -> Result<Value, 
     }
 }
 
-/// Responds to a form submission. A browser is redirected to `page`; a client that accepts JSON gets the
-/// object or error in the API's format.
-fn outcome(result: Result<Value, ApiError>, headers: &HeaderMap, page: &str) -> Response {
-    match result {
-        _ if headers.get(ACCEPT).is_some_and(|value| value == "application/json") => {
-            Answer::from(result).into_response()
-        }
-        Ok(_) => Redirect::to(page).into_response(),
-        Err(error) => error_page(&error),
-    }
-}
-
-async fn submit_dashboard(
-    State(sandbox): State<Sandbox>,
-    Path(action): Path<String>,
-    headers: HeaderMap,
-    body: String,
-) -> Response {
-    outcome(
-        sandbox.with_provider(|provider| act(provider, &action, &Params::parse(&body))),
-        &headers,
-        "/dashboard",
-    )
+async fn submit_dashboard(Path(action): Path<String>, request: FormRequest) -> Response {
+    DASHBOARD.submit(&request, |provider, params| act(provider, &action, params))
 }
 
 /// The page of the buyers' bank, which opens disputes and decides them.
-async fn show_disputes(State(sandbox): State<Sandbox>) -> Response {
-    let content = sandbox.with_provider(|provider| {
-        let mut html = "<p>Without an amount, all of it is taken or returned.</p>".to_owned();
-        let row = |id: &str, buttons: &[(&str, &str)]| {
-            form(&format!("/disputes/{id}"), id, &[("amount", "")], buttons)
-        };
-        for dispute in provider.disputes.values().filter(|dispute| dispute.is_open()) {
-            html += &row(&dispute.id, &[("won", "The seller wins"), ("lost", "The buyer wins")]);
+fn disputes(provider: &Provider, forms: &Forms<'_>) -> String {
+    let mut html = "<p>Without an amount, all of it is taken or returned.</p>".to_owned();
+    let row = |id: &str, buttons: &[(&str, &str)]| {
+        forms.render(&format!("/disputes/{id}"), id, &[("amount", "")], buttons)
+    };
+    for dispute in provider.disputes.values().filter(|dispute| dispute.is_open()) {
+        html += &row(&dispute.id, &[("won", "The seller wins"), ("lost", "The buyer wins")]);
+    }
+    for session in provider.sessions.values().rev().filter(|session| session.is_paid()).take(ROWS) {
+        let payment = session.payment_id();
+        if provider.dispute_of(&payment).is_none() {
+            html += &row(&payment, &[("open", "Take the money back")]);
         }
-        for session in provider.sessions.values().rev().filter(|session| session.is_paid()).take(ROWS) {
-            let payment = session.payment_id();
-            if provider.dispute_of(&payment).is_none() {
-                html += &row(&payment, &[("open", "Take the money back")]);
-            }
-        }
-        html
-    });
-    page("The buyers' bank", &content)
+    }
+    html
 }
 
-async fn submit_dispute(
-    State(sandbox): State<Sandbox>,
-    Path(id): Path<String>,
-    headers: HeaderMap,
-    body: String,
-) -> Response {
-    let params = Params::parse(&body);
-    let result = sandbox.with_provider(|provider| match choice(&params, &["open", "won", "lost"])? {
+async fn submit_dispute(Path(id): Path<String>, request: FormRequest) -> Response {
+    DISPUTES.submit(&request, |provider, params| match choice(params, &["open", "won", "lost"])? {
         "open" => provider.open_dispute(&id, params.positive("amount")?),
         decision => provider.close_dispute(&id, decision == "won", params.positive("amount")?),
-    });
-    outcome(result, &headers, "/disputes")
+    })
 }
 
 async fn report(State(sandbox): State<Sandbox>) -> Response {

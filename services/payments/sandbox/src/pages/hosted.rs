@@ -21,9 +21,20 @@ fn redirect(url: String) -> Response {
     (StatusCode::SEE_OTHER, [(LOCATION, url)]).into_response()
 }
 
+/// Where the shop expects the buyer after a payment.
+fn success_url(session: &Session) -> Option<String> {
+    session.form.get("success_url").map(|url| url.replace("{CHECKOUT_SESSION_ID}", &session.id))
+}
+
 fn checkout_page(session: &Session, note: &str) -> Response {
+    if session.is_complete() {
+        let link =
+            success_url(session).map(|url| format!("<p><a href=\"{}\">Continue</a></p>", escape(&url)));
+        let link = link.as_deref().unwrap_or_default();
+        return page("Sandbox", &format!("<p>Thank you. You have completed this page.</p>{link}"));
+    }
     if !session.is_open() {
-        return page("Sandbox", "<p>This page is closed.</p>");
+        return page("Sandbox", "<p>This page is closed. Nothing was charged.</p>");
     }
     let mut content = format!("<p>{note}</p>");
     if session.is_setup() {
@@ -67,14 +78,15 @@ async fn submit_checkout(State(sandbox): State<Sandbox>, Path(id): Path<String>,
         _ => PaymentMethod::DeclinedCard,
     };
     sandbox.with_provider(|provider| {
-        let was_open = provider.pay(&id, method).is_ok();
+        // A session that is not open rejects the payment. The response follows from the session's state, so the second
+        // half of a double click gets the same confirmation as the first.
+        let _ = provider.pay(&id, method);
         let Some(session) = provider.sessions.get(&id) else {
             return error_page(&ApiError::not_found("page", &id));
         };
-        match session.form.get("success_url") {
-            _ if session.is_open() || !was_open => checkout_page(session, "The card was declined."),
-            Some(url) => redirect(url.replace("{CHECKOUT_SESSION_ID}", &id)),
-            None => page("Sandbox", "<p>Thank you.</p>"),
+        match success_url(session) {
+            Some(url) if session.is_complete() => redirect(url),
+            _ => checkout_page(session, "The card was declined."),
         }
     })
 }

@@ -147,7 +147,11 @@ impl Provider {
     /// the link before it expired, the form can still be submitted after the expiry.
     pub(crate) fn submit_link(&mut self, id: &str) -> ApiResult<String> {
         let link = self.link(id)?;
-        if link.is_submitted || (!link.is_opened && link.expires_at <= self.seconds()) {
+        // The second half of a double click leads where the first one did.
+        if link.is_submitted {
+            return Ok(link.return_url);
+        }
+        if !link.is_opened && link.expires_at <= self.seconds() {
             return Ok(link.refresh_url);
         }
         self.set_account_active(&link.account, true)?;

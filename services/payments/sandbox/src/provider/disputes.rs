@@ -36,7 +36,7 @@ impl Dispute {
         self.status == "needs_response"
     }
 
-    pub(super) fn is_won(&self) -> bool {
+    pub(crate) fn is_won(&self) -> bool {
         self.status == "won"
     }
 

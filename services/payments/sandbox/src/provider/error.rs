@@ -7,7 +7,7 @@ pub(crate) struct ApiError {
     pub(crate) status: u16,
     kind: &'static str,
     code: Option<&'static str>,
-    param: Option<String>,
+    pub(crate) param: Option<String>,
     pub(crate) message: String,
     /// The header `Stripe-Should-Retry`.
     pub(super) should_retry: Option<bool>,

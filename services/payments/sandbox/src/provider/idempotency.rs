@@ -92,6 +92,30 @@ impl Provider {
         answer
     }
 
+    /// Carries out the form of a page unless a form with this id has succeeded before, in which case it repeats that
+    /// result. A rejected form is not stored, so that it can be corrected.
+    pub(crate) fn submit_once(
+        &mut self,
+        form_id: &str,
+        path: &str,
+        params: &Params,
+        work: impl FnOnce(&mut Self) -> ApiResult,
+    ) -> ApiResult<Answer> {
+        // A header cannot contain a newline, so this is never the key of an API request.
+        let key = format!("form\n{form_id}");
+        match self.answers.get(&key) {
+            Some(first) if first.path == path && first.params == *params => Ok(first.answer.clone()),
+            Some(_) => Err(ApiError::rejected(
+                "This form was already carried out with other entries. Send it again if it is still needed.",
+            )),
+            None => {
+                let answer = Answer::from(Ok(work(self)?));
+                self.record(Change::Answer(StoredAnswer::new(&key, path, params, self.seconds(), &answer)));
+                Ok(answer)
+            }
+        }
+    }
+
     fn execute_with_faults(&mut self, request: &Request<'_>) -> ApiResult {
         if let Some(index) = self.planned_errors.iter().position(|planned| planned.path == request.path) {
             if self.planned_errors.remove(index).is_executed {

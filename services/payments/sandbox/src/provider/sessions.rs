@@ -84,6 +84,11 @@ impl Session {
         self.status == "open"
     }
 
+    /// Whether the buyer has finished, although a bank may not have sent the money yet.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.status == "complete"
+    }
+
     pub(crate) fn is_paid(&self) -> bool {
         self.payment_status == "paid"
     }
@@ -94,7 +99,7 @@ impl Session {
     }
 
     fn has_payment(&self) -> bool {
-        self.status == "complete" && !self.is_setup()
+        self.is_complete() && !self.is_setup()
     }
 
     pub(crate) fn currency(&self) -> String {

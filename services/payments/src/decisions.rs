@@ -1,4 +1,4 @@
-//! Records the finance team's decisions on disputes, debts and holds, made on the command line or the staff pages.
+//! Records the finance team's decisions on disputes, debts, holds and refunds, made on the command line or the staff pages.
 //! The executor makes the resulting transfers.
 
 use crate::bookings::Author;
@@ -7,8 +7,9 @@ use crate::database::{Connection, checkouts, debtors, disputes};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
 use crate::executor::flows::story_of;
-use crate::executor::{BANK, FEES, is_own_account};
+use crate::executor::{App, BANK, FEES, is_own_account};
 use crate::money::{Amount, Currency};
+use crate::pay_in::{Checkout, Hold, Order, ReleaseError};
 use crate::time::Time;
 use anyhow::{Context, bail, ensure};
 
@@ -22,8 +23,10 @@ pub(crate) enum DisputeDecision {
 }
 
 fn amount_of(field: &str, text: &str, currency: Currency, most: Amount) -> anyhow::Result<Amount> {
-    let amount = Amount::parse_payable(text, currency)
-        .with_context(|| format!("{field} must be a number such as 12.50"))?;
+    let example = Amount::from_minor(1250, currency).to_text(currency);
+    let amount = Amount::parse_payable(text, currency).with_context(|| {
+        format!("{field} must be a number such as {example}, without thousands separators")
+    })?;
     ensure!(amount <= most, "{field} can be at most {} {currency}", most.to_text(currency));
     Ok(amount)
 }
@@ -84,12 +87,16 @@ pub(crate) fn dispute(
     record(connection, &story_of::<Dispute>(id), author, &what, now)
 }
 
+fn checkout_of(connection: &mut Connection, order: &str) -> anyhow::Result<Checkout> {
+    let unknown = || format!("there is no order with the id {order:?}");
+    let id = checkouts::of_order(connection, order)?.with_context(unknown)?;
+    checkouts::load(connection, &id)?.with_context(unknown)
+}
+
 /// What staff want to release.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReleaseRequest<'a> {
     pub(crate) order: &'a str,
-    /// The release's name, which makes a repetition harmless. The default is the next free one.
-    pub(crate) name: Option<&'a str>,
     /// The default is the rest.
     pub(crate) amount: Option<&'a str>,
     /// The account that gets the money of a seller who cannot receive it.
@@ -99,40 +106,79 @@ pub(crate) struct ReleaseRequest<'a> {
 /// Releases an order's held money.
 pub(crate) fn release(
     connection: &mut Connection,
-    ReleaseRequest { order, name, amount, recipient }: ReleaseRequest<'_>,
+    ReleaseRequest { order, amount, recipient }: ReleaseRequest<'_>,
     author: &Author,
     clearing: &str,
     now: Time,
 ) -> anyhow::Result<()> {
-    let unknown = || format!("there is no order with the id {order:?}");
-    let id = checkouts::of_order(connection, order)?.with_context(unknown)?;
-    let before = checkouts::load(connection, &id)?.with_context(unknown)?;
+    let before = checkout_of(connection, order)?;
     let (mut after, currency) = (before.clone(), before.currency);
-    let amount = amount.map(|text| amount_of("the amount", text, currency, before.total())).transpose()?;
+    let held = before.order(order).map(Order::held_amount).filter(|held| !held.is_zero());
+    // If nothing is held, the release itself says why.
+    let most = held.unwrap_or_else(|| before.total());
+    let amount = amount.map(|text| amount_of("the amount", text, currency, most)).transpose()?;
     ensure!(amount.is_none_or(|amount| amount > Amount::ZERO), "the amount must be above zero");
-    // An order whose money the policy holds back has no releases yet.
-    let next_name = after.hold_mut(order).cloned().unwrap_or_default().next_name("staff");
-    let (name, recipient) = (name.unwrap_or(&next_name), recipient.map(str::trim));
-    let is_new = match recipient {
-        None => after.request_release(name, order, amount, now)?,
-        Some(account) => {
-            let is_allowed =
-                [FEES, BANK].contains(&account) || !(account.is_empty() || is_own_account(account));
-            ensure!(
-                is_allowed,
-                "the recipient must be {FEES}, {BANK}, or an account that is not the service's"
-            );
-            after.redirect_release([name, order, account], amount, now)?
-        }
-    };
-    if !is_new {
-        return Ok(());
+    let recipient = recipient.map(str::trim);
+    if let Some(account) = recipient {
+        let is_allowed = [FEES, BANK].contains(&account) || !(account.is_empty() || is_own_account(account));
+        ensure!(is_allowed, "the account must be {FEES}, {BANK}, or one that is not the service's");
+        after.redirect_release(order, account, amount, now)?;
+    } else {
+        let name = after.hold_mut(order).ok_or(ReleaseError::NotHeld)?.next_name(Hold::STAFF);
+        after.request_release(&name, order, amount, now)?;
     }
     checkouts::store(connection, &before, &after, clearing, now)?;
     let what =
         amount.map_or("the rest".to_owned(), |amount| format!("{} {currency}", amount.to_text(currency)));
     let to = recipient.map_or_else(String::new, |account| format!(" to {account}"));
-    record(connection, &id, author, &format!("releases {what} of the order {order}{to}"), now)
+    record(connection, &before.id, author, &format!("releases {what} of the order {order}{to}"), now)
+}
+
+/// What staff want to refund.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RefundRequest<'a> {
+    pub(crate) order: &'a str,
+    /// The refund's id.
+    pub(crate) name: &'a str,
+    pub(crate) amount: &'a str,
+    /// Whether the refund becomes a debt if the seller lacks the money.
+    pub(crate) may_owe: bool,
+    /// Whether the seller also pays for held money that went to another account.
+    pub(crate) may_charge_redirected: bool,
+}
+
+/// Refunds a part or all of an order.
+pub(crate) fn refund(
+    connection: &mut Connection,
+    app: &App,
+    RefundRequest { order, name, amount, may_owe, may_charge_redirected }: RefundRequest<'_>,
+    author: &Author,
+) -> anyhow::Result<()> {
+    let (before, now) = (checkout_of(connection, order)?, app.now());
+    let (mut after, currency) = (before.clone(), before.currency);
+    ensure!(
+        !disputes::is_disputed(connection, &before.id)?,
+        "the buyer's bank has taken the money back: a refund would return it twice"
+    );
+    let paid = before.order(order).context("the order is gone")?;
+    let amount = amount_of("the amount", amount, currency, paid.amount - before.refunded(order))?;
+    ensure!(amount > Amount::ZERO, "the amount must be above zero");
+    if let Some(rejection) = app.provider.rejection(amount, currency) {
+        bail!("the amount is not possible: {rejection}");
+    }
+    after.request_refund(name, order, Some(amount), now)?;
+    let redirected = after.refunded_but_redirected(paid);
+    ensure!(
+        redirected.is_zero() || may_charge_redirected,
+        "the seller never got {} {currency} of this amount, because that money was booked elsewhere: refund less, or choose to charge it to the seller",
+        redirected.to_text(currency)
+    );
+    for refund in after.refunds.iter_mut().filter(|refund| refund.name == name) {
+        (refund.may_owe, refund.reason) = (may_owe, "staff asked for it".to_owned());
+    }
+    checkouts::store(connection, &before, &after, &app.clearing(), now)?;
+    let what = format!("refunds {} {currency} of the order {order}", amount.to_text(currency));
+    record(connection, &before.id, author, &what, now)
 }
 
 /// Requests a write-off of `amount`, or of the whole debt if none is given. Returns the formatted amount and

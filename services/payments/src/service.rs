@@ -25,6 +25,8 @@ use tokio::sync::Notify;
 
 /// How long responses are cached under their idempotency keys. Clients may rely on 24 hours.
 const KEEP_ANSWERS: Duration = Duration::from_secs(48 * 3600);
+// The staff's forms and logouts are stored as idempotency keys, and must be remembered until their session expires.
+const _: () = assert!(KEEP_ANSWERS.as_secs() > access::SESSION.as_secs());
 /// How long events for shops are kept once they are delivered.
 const KEEP_EVENTS: Duration = Duration::from_secs(30 * 24 * 3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);

@@ -100,6 +100,8 @@ pub struct Entry {
     pub reason: String,
     /// The transfer's id in the wallet.
     pub transaction_id: String,
+    /// Whether the entry was made on behalf of a seller other than the statement's account.
+    pub is_for_other_seller: bool,
 }
 
 /// Whether ledger entries of this kind belong to a refund, as `refund`, `refunded-held` and
@@ -126,6 +128,7 @@ struct Side<'a> {
     other: &'a str,
     amount: Amount,
     is_on_behalf: bool,
+    is_for_other_seller: bool,
 }
 
 impl Side<'_> {
@@ -138,6 +141,7 @@ impl Side<'_> {
         let is_gross = self.is_on_behalf && self.is_with_provider();
         let kind = match (entry, self.other) {
             ("booking", _) => "manual_booking",
+            ("hold-release", _) if self.is_for_other_seller => "manual_booking",
             ("commission" | "held", _) if is_gross => "sale",
             ("refunded-commission" | "refunded-held" | "owed-refund", _) if is_gross => "refund",
             ("owed-pay-out", _) if is_gross => "pay_out",
@@ -162,7 +166,14 @@ impl Entry {
         let is_on_behalf = self.debit != account && self.credit != account;
         let sides = [(&self.debit, self.amount), (&self.credit, -self.amount)].into_iter();
         let others = sides.filter(|(other, _)| *other != account);
-        others.map(|(other, amount)| Side { other, amount, is_on_behalf }).collect()
+        others
+            .map(|(other, amount)| Side {
+                other,
+                amount,
+                is_on_behalf,
+                is_for_other_seller: self.is_for_other_seller,
+            })
+            .collect()
     }
 
     /// The grouping key. Entries with the same key appear as one event on the statement.
@@ -190,7 +201,9 @@ pub struct Balances {
 impl Balances {
     fn of(side: &Side<'_>) -> Self {
         let with = |account: &str| if side.other == account { side.amount } else { Amount::ZERO };
-        Self { balance: side.amount, held: -with(HELD), debt: with(DEBTS) }
+        // Redirected money was held for its seller, and never for the account that receives it.
+        let held = if side.is_for_other_seller { Amount::ZERO } else { -with(HELD) };
+        Self { balance: side.amount, held, debt: with(DEBTS) }
     }
 
     fn add(&mut self, change: Self) {

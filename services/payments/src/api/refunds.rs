@@ -49,6 +49,14 @@ pub(super) async fn create(
             })?;
         if is_new {
             check_amount(&*app.provider, checkout.amount_of(&refund), currency)?;
+            let redirected = checkout.order(&order).map(|order| checkout.refunded_but_redirected(order));
+            if let Some(redirected) = redirected.filter(|amount| !amount.is_zero()) {
+                let detail = format!(
+                    "the seller never got {} {currency} of it, because staff have sent that money to another account: refund less, or ask staff to refund it",
+                    redirected.to_text(currency)
+                );
+                return Err(Problem::rejected("refundTooLarge", "amount", detail));
+            }
             if allow_debt == Some(true) {
                 checkout.allow_debt(&id);
             }

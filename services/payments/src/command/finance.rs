@@ -241,7 +241,7 @@ fn dispute(DisputeArgs { dispute, order, returned, decision }: DisputeArgs) -> a
 
 fn release(ReleaseArgs { order, amount, to, decision }: &ReleaseArgs) -> anyhow::Result<ExitCode> {
     let author = Author::new(&decision.by, &decision.why)?;
-    let wanted = ReleaseRequest { order, name: None, amount: amount.as_deref(), recipient: to.as_deref() };
+    let wanted = ReleaseRequest { order, amount: amount.as_deref(), recipient: to.as_deref() };
     let (mut connection, clearing) = open(&decision.config.config)?;
     connection.transaction(|connection| {
         decisions::release(connection, wanted, &author, &clearing, people::now())

@@ -130,8 +130,8 @@ fn totals(
         "CASE WHEN entry_id LIKE '%/%'
               THEN substr(entry_id, 1, length(entry_id) - length(ltrim(entry_id, 'abcdefghijklmnopqrstuvwxyz0123456789-_')) + 1) ELSE '' END AS kind,
          debit_account, credit_account, CAST(length(ltrim(ltrim(amount, '-0123456789'), '.')) AS BIGINT) AS decimals,
-         CAST(SUM(CAST(replace(amount, '.', '') AS BIGINT)) AS BIGINT) AS units",
-        "AND currency = $2 AND confirmed_at >= $3 AND confirmed_at < $4 GROUP BY 1, 2, 3, 4"
+         COALESCE(on_behalf_of <> $1, FALSE) AS is_for_other_seller, CAST(SUM(CAST(replace(amount, '.', '') AS BIGINT)) AS BIGINT) AS units",
+        "AND currency = $2 AND confirmed_at >= $3 AND confirmed_at < $4 GROUP BY 1, 2, 3, 4, 5"
     );
     let parameters = [(&request.account).into(), request.currency.code().into(), start.into(), end.into()];
     let entry = |row: &Row| {
@@ -142,6 +142,7 @@ fn totals(
             debit: row.get("debit_account")?,
             credit: row.get("credit_account")?,
             amount,
+            is_for_other_seller: row.get("is_for_other_seller")?,
             ..Entry::default()
         })
     };
@@ -164,7 +165,8 @@ fn entries(
     limit: u32,
 ) -> Result<Vec<Entry>, DatabaseError> {
     let queries = queries!(
-        "entry_id, debit_account, credit_account, amount, confirmed_at, checkout_id, reason, COALESCE(transaction_id, entry_id) AS transaction_id",
+        "entry_id, debit_account, credit_account, amount, confirmed_at, checkout_id, reason, COALESCE(transaction_id, entry_id) AS transaction_id,
+         COALESCE(on_behalf_of <> $1, FALSE) AS is_for_other_seller",
         "AND currency = $2 AND confirmed_at >= $3 AND confirmed_at < $4 ORDER BY confirmed_at LIMIT $5"
     );
     let parameters =
@@ -179,6 +181,7 @@ fn entries(
             checkout: row.get("checkout_id")?,
             reason: row.get("reason")?,
             transaction_id: row.get("transaction_id")?,
+            is_for_other_seller: row.get("is_for_other_seller")?,
         })
     };
     let rows = query_all(connection, queries, &parameters)?;

@@ -19,11 +19,15 @@ pub(crate) struct HeldMoney {
     pub(crate) reserved: Amount,
     /// When the money is released without a request.
     pub(crate) until: Option<Time>,
+    /// Whether the wallet has rejected a release, which suspends `until`.
+    pub(crate) is_rejected: bool,
 }
 
 fn of_orders(connection: &mut Connection) -> Result<Vec<HeldMoney>, DatabaseError> {
     let rows = connection.query(
-        "SELECT o.checkout_id, o.payment_order_id, o.seller_account, o.currency, o.held_until, p.amount, p.purpose FROM (
+        "SELECT o.checkout_id, o.payment_order_id, o.seller_account, o.currency, o.held_until, p.amount, p.purpose,
+         CASE WHEN o.has_hold THEN o.payment_order_id IN (SELECT payment_order_id FROM hold_release WHERE refusal IS NOT NULL)
+         ELSE o.refusal IS NOT NULL END AS is_rejected FROM (
          SELECT payment_order_id, held AS amount, 'held' AS purpose FROM payment_order WHERE NOT is_released AND payment_order_status = 'SUCCESS'
          UNION ALL SELECT payment_order_id, amount, 'release' FROM hold_release WHERE NOT is_done AND refusal IS NULL
          UNION ALL SELECT payment_order_id, held, 'refund' FROM refund WHERE NOT is_debited AND held IS NOT NULL
@@ -41,6 +45,7 @@ fn of_orders(connection: &mut Connection) -> Result<Vec<HeldMoney>, DatabaseErro
             amount: Amount::ZERO,
             reserved: Amount::ZERO,
             until: row.get("held_until")?,
+            is_rejected: row.get("is_rejected")?,
         });
         let amount: Amount = row.get("amount")?;
         held.amount += amount;
@@ -76,6 +81,7 @@ fn of_nobody(connection: &mut Connection) -> Result<Vec<HeldMoney>, DatabaseErro
         amount,
         reserved: Amount::ZERO,
         until: None,
+        is_rejected: false,
     };
     Ok(sums.into_iter().map(held).collect())
 }

@@ -20,6 +20,7 @@
 //! | `installation`, `readings` | this installation's mark and key; watermarks of the provider's lists |
 //! | `recovery` | rescheduling retries after an outage |
 //! | `search`, `movements` | staff searches for payments, pay-outs, refunds and disputes |
+//! | `staff_forms` | the staff's forms that were carried out, and their logouts |
 //! | `mismatches`, `bookings`, `account_statements` | mismatch review, manual bookings, sellers' statements |
 //! | `workers` | [`Database`]: runs blocking database work for asynchronous callers |
 //! | `postgres` | one PostgreSQL connection, with timeouts and reconnection |
@@ -53,6 +54,7 @@ pub(crate) mod refunds;
 mod rows;
 pub mod search;
 mod server_certificate;
+pub(crate) mod staff_forms;
 pub mod statements;
 pub mod stories;
 mod tls;

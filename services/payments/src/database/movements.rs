@@ -106,7 +106,8 @@ macro_rules! query {
     ($rows:literal, $accounts:literal) => {
         concat!(
             "SELECT * FROM (", $rows, ") m WHERE m.created_at >= $1 AND m.created_at <= $2 AND (m.created_at < $2 OR m.row_key < $3)
-             AND (CAST($4 AS TEXT) = '' OR $4 IN (m.id, m.checkout_id, m.order_id, m.provider_id, m.destination) OR $4 IN (", $accounts, "))
+             AND (CAST($4 AS TEXT) = '' OR EXISTS (", $accounts, " AND lower(a.account) = lower($4))
+                  OR lower($4) IN (lower(m.id), lower(m.checkout_id), lower(m.order_id), lower(m.provider_id), lower(m.destination)))
              AND (CAST($6 AS TEXT) = '' OR m.amount IN ($5, $6, $7))
              AND (CAST($8 AS TEXT) = '' OR m.status = $8 OR ($8 = 'stopped' AND m.stopped IS NOT NULL))
              AND (CAST($9 AS TEXT) = '' OR EXISTS (", $accounts, " AND replace(CAST($9 AS TEXT), $10 || a.account || $10, '') <> $9))

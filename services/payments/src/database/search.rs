@@ -8,8 +8,8 @@ use crate::time::Time;
 /// The filters of a payment search. An empty or `None` filter matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Search {
-    /// Any id from the shop, the provider or the wallet; a substring of the buyer's details; or an account
-    /// name.
+    /// Any id from the shop, the provider or the wallet; a substring of the buyer's details or e-mail
+    /// address; or an account name. Only the ids of the provider and the wallet are case-sensitive.
     pub text: String,
     /// The amount of one order, or the total that the buyer paid.
     pub amount: Option<Amount>,
@@ -51,6 +51,8 @@ pub struct Found {
     pub currency: Currency,
     /// The buyer's details, as supplied by the shop.
     pub buyer: String,
+    /// The checkout's `buyer_email`.
+    pub buyer_email: Option<String>,
     /// The provider.
     pub provider: String,
     /// Why the checkout is dead-lettered, if it is.
@@ -123,10 +125,13 @@ pub fn search(connection: &mut Connection, search: &Search) -> Result<Vec<Found>
     };
     let [whole, two, three] = amount_texts(search.amount);
     let rows = connection.query(
-        "SELECT e.checkout_id, e.created_at, e.currency, e.buyer_info, e.provider, COALESCE(e.stopped, e.refused_release) AS stopped, e.accepted_session
+        "SELECT e.checkout_id, e.created_at, e.currency, e.buyer_info, e.buyer_email, e.provider, e.accepted_session,
+         COALESCE(e.stopped, e.refused_release) AS stopped
          FROM payment_event e WHERE e.created_at >= $1 AND e.created_at < $2
          AND (CAST($3 AS TEXT) = '' OR lower(e.buyer_info) LIKE lower(CAST($3 AS TEXT)) ESCAPE '!'
-              OR EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND (o.seller_account = $4 OR o.buyer_account = $4)))
+              OR lower(e.buyer_email) LIKE lower(CAST($3 AS TEXT)) ESCAPE '!'
+              OR EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND lower(CAST($4 AS TEXT))
+                  IN (lower(o.seller_account), lower(o.buyer_account), lower(o.payment_order_id), lower(o.checkout_id))))
          AND (CAST($6 AS TEXT) = ''
               OR EXISTS (SELECT 1 FROM payment_order o WHERE o.checkout_id = e.checkout_id AND o.amount IN ($5, $6, $7))
               OR EXISTS (SELECT 1 FROM hosted_session h WHERE h.checkout_id = e.checkout_id AND h.paid_amount IN ($5, $6, $7)))
@@ -159,7 +164,7 @@ pub fn search(connection: &mut Connection, search: &Search) -> Result<Vec<Found>
 /// The payment with this id.
 fn one(connection: &mut Connection, id: &str) -> Result<Option<Found>, DatabaseError> {
     let row = connection.query_one(
-        "SELECT checkout_id, created_at, currency, buyer_info, provider, COALESCE(stopped, refused_release) AS stopped, accepted_session
+        "SELECT checkout_id, created_at, currency, buyer_info, buyer_email, provider, COALESCE(stopped, refused_release) AS stopped, accepted_session
          FROM payment_event
          WHERE checkout_id = $1",
         &[id.into()],
@@ -185,6 +190,7 @@ fn found_of(connection: &mut Connection, row: &Row) -> Result<Found, DatabaseErr
         created_at: row.get("created_at")?,
         currency: row.get("currency")?,
         buyer: row.get("buyer_info")?,
+        buyer_email: row.get("buyer_email")?,
         provider: row.get("provider")?,
         stopped: row.get("stopped")?,
         is_paid: row.get::<Option<u32>>("accepted_session")?.is_some(),

@@ -52,6 +52,11 @@ impl Shortfalls {
         self.0.iter().position(|shortfall| shortfall.cause == cause)
     }
 
+    /// What is unpaid or written off of the dispute or refund that `cause` identifies.
+    pub(crate) fn of(&self, cause: &str) -> Option<&Shortfall> {
+        self.position(cause).map(|index| &self.0[index])
+    }
+
     pub(super) fn add(&mut self, cause: &str, unpaid: Amount) {
         match self.position(cause) {
             Some(index) => self.0[index].unpaid += unpaid,

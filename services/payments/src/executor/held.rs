@@ -55,6 +55,11 @@ impl Executed {
         Ok(known.map(|known| Self(known.legs)))
     }
 
+    /// The account that has received the money of a transfer between two accounts.
+    pub(super) fn payee(&self) -> Option<&String> {
+        self.0.iter().find(|(_, amount)| *amount > Amount::ZERO).map(|(account, _)| account)
+    }
+
     /// The amount that `account` has paid or received.
     pub(super) fn part_of(&self, account: &str) -> Amount {
         self.0.iter().filter(|(name, _)| name == account).map(|(_, amount)| *amount).sum::<Amount>().abs()

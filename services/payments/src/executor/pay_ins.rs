@@ -278,11 +278,14 @@ async fn move_in_wallet(
             let done = Input::Released { order: order.clone() };
             answer_of(answer, done, |reason| Input::ReleaseRefused { order: order.clone(), reason })
         }
-        Action::ReleaseHold { order, release, .. } => {
+        Action::ReleaseHold { order, seller, release } => {
             let amount = held_before.unwrap_or(release.amount);
+            // A restored database may have forgotten that staff redirected this attempt.
+            let recipient = executed.as_ref().map_or(release.recipient.as_ref(), Executed::payee);
+            let recipient = recipient.filter(|account| *account != seller).cloned();
             let done = Input::HoldReleased {
                 order: order.clone(),
-                release: Release { amount, is_done: true, ..release.clone() },
+                release: Release { amount, recipient, is_done: true, ..release.clone() },
             };
             answer_of(answer, done, |reason| Input::HoldReleaseRefused {
                 order: order.clone(),

@@ -8,7 +8,7 @@
 //! the excess back before anything new is sent.
 //!
 //! If the wallet rejects a release, for example because the seller is frozen, its money returns to the hold. The order's
-//! deadline is then suspended until staff resend the release, and the checkout's other work continues.
+//! deadline is then suspended until staff resend or redirect the release, and the checkout's other work continues.
 
 use super::{Action, Checkout, Order, OrderStatus};
 use crate::books::Waiting;
@@ -43,7 +43,7 @@ pub struct Release {
     pub is_done: bool,
     /// The number of transfer ids that the wallet has rejected.
     pub refusals: u32,
-    /// Why the wallet has rejected the last attempt. `None` once staff have resent it.
+    /// Why the wallet has rejected the last attempt. `None` once staff have resent or redirected it.
     pub refusal: Option<String>,
     /// The account that staff have named in place of the seller's.
     pub recipient: Option<String>,
@@ -69,12 +69,23 @@ impl Release {
     /// An automatic release needs no marker, because a restored database makes it again.
     fn lacks_marker(&self) -> bool {
         let has_moved_nothing = self.refusal.is_some() || (self.is_done && self.amount.is_zero());
-        let is_automatic = self.name.split_once('/').is_some_and(|(origin, _)| origin == AUTOMATIC);
-        self.is_final && has_moved_nothing && !self.is_marked && !is_automatic
+        self.is_final && has_moved_nothing && !self.is_marked && !self.is_from(AUTOMATIC)
     }
 
-    fn is_pending(&self) -> bool {
+    fn is_from(&self, origin: &str) -> bool {
+        self.name.split_once('/').is_some_and(|(own, _)| own == origin)
+    }
+
+    /// Whether its transfer is still to be made, without a decision by staff.
+    #[must_use]
+    pub fn is_pending(&self) -> bool {
         !self.is_done && self.refusal.is_none()
+    }
+
+    /// How much of `held` a rejected release moves when it is tried again. Refunds may have used some of its money.
+    pub(super) fn claim_on(&self, held: Amount) -> Amount {
+        let left = held.max(Amount::ZERO);
+        if self.is_final { left } else { self.amount.min(left) }
     }
 }
 
@@ -104,6 +115,9 @@ pub enum ReleaseError {
 }
 
 impl Hold {
+    /// The origin in the names of releases that staff make.
+    pub(crate) const STAFF: &str = "staff";
+
     /// Reserves up to `most`, and returns the reserved amount.
     pub(super) fn reserve(&mut self, most: Amount) -> Amount {
         let reserved = self.amount.min(most).max(Amount::ZERO);
@@ -120,19 +134,18 @@ impl Hold {
     /// A name for the next release that `origin` makes. It is the same after a restore of the database.
     #[must_use]
     pub fn next_name(&self, origin: &str) -> String {
-        let is_own = |release: &&Release| release.name.split_once('/').is_some_and(|(of, _)| of == origin);
-        format!("{origin}/{}", self.releases.iter().filter(is_own).count() + 1)
+        format!("{origin}/{}", self.releases.iter().filter(|release| release.is_from(origin)).count() + 1)
     }
 
-    fn add(&mut self, name: String, amount: Amount, is_final: bool) {
+    pub(super) fn add(&mut self, name: String, amount: Amount, is_final: bool) -> &mut Release {
         let amount = self.reserve(amount);
-        self.releases.push(Release {
+        self.releases.push_mut(Release {
             name,
             amount,
             is_final,
             is_done: amount.is_zero(),
             ..Release::default()
-        });
+        })
     }
 
     /// Records a release as the wallet has executed it.
@@ -145,7 +158,13 @@ impl Hold {
                     self.amount += known.amount;
                 }
             }
-            None => self.releases.push(executed),
+            None => {
+                // A restored database has forgotten that staff redirected a part of a rejected release.
+                if executed.recipient.is_some() && executed.is_from(Self::STAFF) {
+                    self.reduce_rejected(executed.amount);
+                }
+                self.releases.push(executed);
+            }
         }
     }
 }
@@ -159,6 +178,14 @@ impl Order {
             Some(hold) => hold.releases.iter().rev().find_map(|release| release.refusal.as_ref()),
             None => self.refusal.as_ref(),
         }
+    }
+
+    /// The account to which the release of [`Self::release_refusal`] was sent.
+    #[must_use]
+    pub fn rejected_recipient(&self) -> &str {
+        let releases = self.hold.iter().flat_map(|hold| &hold.releases);
+        let rejected = releases.rev().find(|release| release.refusal.is_some());
+        rejected.and_then(|release| release.recipient.as_deref()).unwrap_or(&self.seller)
     }
 
     /// The order's hold. Money that the policy holds back first becomes a hold whose release was rejected, because only
@@ -209,28 +236,9 @@ impl Checkout {
             _ if !is_paid => return Err(ReleaseError::NotPaid),
             (None, Some(amount)) if amount > left => return Err(ReleaseError::TooMuch { left }),
             (None, _) => hold.add(name.to_owned(), amount.unwrap_or(left), amount.is_none()),
-        }
+        };
         self.wake(now);
         Ok(true)
-    }
-
-    /// Like [`Self::request_release`], but the money goes to `recipient`.
-    ///
-    /// # Errors
-    /// As for that method, or the wallet has not rejected a release to the seller.
-    pub fn redirect_release(
-        &mut self,
-        [name, order, recipient]: [&str; 3],
-        amount: Option<Amount>,
-        now: Time,
-    ) -> Result<bool, ReleaseError> {
-        let is_it = |candidate: &&mut Order| candidate.id == order && candidate.release_refusal().is_some();
-        self.orders.iter_mut().find(is_it).ok_or(ReleaseError::NotRefused)?.hold_for_redirection();
-        let is_new = self.request_release(name, order, amount, now)?;
-        if let Some(release) = self.release_mut(order, name).filter(|_| is_new) {
-            release.recipient = Some(recipient.to_owned());
-        }
-        Ok(is_new)
     }
 
     pub(super) fn release_mut(&mut self, order: &str, name: &str) -> Option<&mut Release> {
@@ -241,10 +249,10 @@ impl Checkout {
     #[must_use]
     pub fn refused_release(&self) -> Option<String> {
         let mut held = self.orders.iter().filter(|order| !order.held_amount().is_zero());
-        let (Order { id, seller, .. }, reason) =
-            held.find_map(|order| Some((order, order.release_refusal()?)))?;
+        let (order, reason) = held.find_map(|order| Some((order, order.release_refusal()?)))?;
+        let (id, account) = (&order.id, order.rejected_recipient());
         Some(format!(
-            "the wallet refuses to release the money of {id} ({reason}), so it stays held: correct the account {seller} and resend, or run `payments release {id} --to ACCOUNT`"
+            "the wallet refuses to release the money of {id} ({reason}), so it stays held: correct the account {account} and resend, or run `payments release {id} --to ACCOUNT`"
         ))
     }
 
@@ -255,8 +263,7 @@ impl Checkout {
             order.refusal = None;
             let Some(Hold { amount: held, releases, .. }) = &mut order.hold else { continue };
             for release in releases.iter_mut().filter(|release| release.refusal.is_some()) {
-                let left = (*held).max(Amount::ZERO);
-                release.amount = if release.is_final { left } else { release.amount.min(left) };
+                release.amount = release.claim_on(*held);
                 (release.refusal, *held) = (None, *held - release.amount);
             }
         }

@@ -25,6 +25,7 @@ mod held;
 mod hold;
 mod messages;
 mod order;
+mod redirection;
 mod refund;
 mod refund_reports;
 mod refund_steps;

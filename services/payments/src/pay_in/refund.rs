@@ -202,7 +202,7 @@ impl Checkout {
         (due - earlier().map(|refund| refund.commission).sum()).clamp(Amount::ZERO, amount)
     }
 
-    fn refunds_of(&self, order: &str) -> impl Iterator<Item = &Refund> {
+    pub(super) fn refunds_of(&self, order: &str) -> impl Iterator<Item = &Refund> {
         self.refunds.iter().filter(move |refund| refund.order.as_deref() == Some(order))
     }
 

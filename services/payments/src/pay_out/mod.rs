@@ -178,6 +178,13 @@ impl PayOut {
         self.obstacle.as_ref().filter(|_| is_open).or(self.reason.as_ref())
     }
 
+    /// Whether something delays the pay-out before the provider has accepted it, so that giving it up can end it.
+    #[must_use]
+    pub fn is_held_up(&self) -> bool {
+        let is_open = matches!(self.status(), PayOutStatus::Requested | PayOutStatus::Pending);
+        is_open && self.provider == ProviderState::Unsent && self.explanation().is_some()
+    }
+
     /// Whether the destination is a connected account. The provider calls such a pay-out a transfer.
     #[must_use]
     pub fn is_transfer(&self) -> bool {

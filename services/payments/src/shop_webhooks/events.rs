@@ -334,8 +334,8 @@ pub struct Delivery {
     pub stopped: Option<String>,
 }
 
-/// Lists a checkout's deliveries. With `None`, lists the newest deliveries that were attempted but not
-/// accepted.
+/// Lists a checkout's deliveries. With `None`, lists all deliveries that no shop has accepted: the dead-lettered
+/// ones, then those that have failed, and the newest first among each.
 ///
 /// # Errors
 /// A database operation failed.
@@ -350,7 +350,7 @@ pub fn deliveries(
     } else {
         "SELECT s.event_id, s.kind, s.checkout_id, d.caller, d.url, s.created_at, d.attempts, d.due_at, d.last_answer, d.delivered_at, d.stopped
          FROM shop_delivery d JOIN shop_event s ON d.event_id = s.event_id
-         WHERE $1 = '' AND d.delivered_at IS NULL AND d.attempts > 0 ORDER BY s.created_at DESC LIMIT $2"
+         WHERE $1 = '' AND d.delivered_at IS NULL ORDER BY d.stopped IS NULL, d.attempts = 0, s.created_at DESC LIMIT $2"
     };
     let rows = connection.query(sql, &[checkout.unwrap_or_default().into(), most.into()])?;
     let delivery = |row: &crate::database::Row| {

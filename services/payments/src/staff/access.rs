@@ -1,8 +1,8 @@
 //! Staff roles and authentication.
 //!
-//! A session is a signed cookie, with no state on the server. The signing key is the member's password hash.
-//! Every instance therefore accepts the session, even after a restart, and changing the password or removing
-//! the member invalidates it.
+//! A session is a signed cookie. The signing key is the member's password hash. Every instance therefore
+//! accepts the session, even after a restart, and changing the password or removing the member invalidates it.
+//! The database stores only which sessions were ended by a logout.
 
 use crate::time::Time;
 use argon2::{ARGON2ID_IDENT, Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
@@ -24,7 +24,7 @@ const LONGEST_NAME: usize = 32;
 pub enum Role {
     /// Reads payments, and resends what is stopped.
     Support,
-    /// Abandons payments, books and closes mismatches, and exports.
+    /// Refunds and abandons payments, books and closes mismatches, and exports.
     Finance,
     /// May do everything.
     Operator,
@@ -73,22 +73,23 @@ impl Member {
         self.sellers.is_empty() || self.sellers.iter().any(|own| own == seller)
     }
 
-    fn sign(&self, purpose: &str, until: i64) -> String {
+    fn sign(&self, purpose: &str, session: &str) -> String {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.hash.to_string().as_bytes());
-        hex::encode(hmac::sign(&key, format!("{purpose}\n{}\n{until}", self.name).as_bytes()))
+        hex::encode(hmac::sign(&key, format!("{purpose}\n{}\n{session}", self.name).as_bytes()))
     }
 
     /// Creates the signed cookie value for a session that starts at `now`.
     #[must_use]
     pub fn cookie(&self, now: Time) -> String {
-        let until = now.after(SESSION).seconds();
-        format!("{}/{until}/{}", self.name, self.sign("session", until))
+        // The random part keeps a logout from ending another session that began in the same second.
+        let session = format!("{}-{:016x}", now.after(SESSION).seconds(), rand::random::<u64>());
+        format!("{}/{session}/{}", self.name, self.sign("session", &session))
     }
 
-    /// The CSRF token for this member's session that expires at `until`.
+    /// The CSRF token for this member's session with the id `session`.
     #[must_use]
-    pub fn form_token(&self, until: i64) -> String {
-        self.sign("form", until)
+    pub fn form_token(&self, session: &str) -> String {
+        self.sign("form", session)
     }
 }
 
@@ -147,14 +148,14 @@ impl Staff {
         found.filter(|_| fits)
     }
 
-    /// Verifies a session cookie. Returns the member and the session's expiry in Unix seconds.
+    /// Verifies a session cookie's signature and expiry. Returns the member and the session's id.
     #[must_use]
-    pub fn session(&self, cookie: &str, now: Time) -> Option<(&Member, i64)> {
+    pub fn session<'a>(&self, cookie: &'a str, now: Time) -> Option<(&Member, &'a str)> {
         let mut parts = cookie.splitn(3, '/');
-        let (name, until, tag) = (parts.next()?, parts.next()?.parse::<i64>().ok()?, parts.next()?);
-        let member = self.0.get(name)?;
-        let expected = member.sign("session", until);
-        (is_equal(&expected, tag) && until > now.seconds()).then_some((member, until))
+        let (name, session, tag) = (parts.next()?, parts.next()?, parts.next()?);
+        let (member, until) = (self.0.get(name)?, session.split_once('-')?.0.parse::<i64>().ok()?);
+        (is_equal(&member.sign("session", session), tag) && until > now.seconds())
+            .then_some((member, session))
     }
 }
 

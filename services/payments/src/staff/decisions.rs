@@ -1,62 +1,44 @@
-//! Debts and their write-offs, and the forms by which finance decides about a dispute or releases held money.
+//! Debts and their write-offs, and the forms by which finance decides about a dispute.
 
-use super::access::Role;
-use super::html::{hidden, money, table};
+use super::action::{Action, Input};
+use super::html::{money, table};
 use super::payments::moment;
-use super::{Failure, Form, Pages, Visitor, encode, field, reason, redirect, statements};
-use crate::bookings::Author;
-use crate::database::{Connection, debtors};
-use crate::decisions::{self, DisputeDecision, ReleaseRequest};
+use super::submission::Submission;
+use super::{Failure, Pages, Visitor, encode, redirect, statements};
+use crate::database::debtors;
+use crate::decisions::{self, DisputeDecision};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
-use crate::pay_in::{Order, OrderStatus};
-use axum::body::Bytes;
+use crate::money::{Amount, Currency};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Html, html};
 use std::collections::BTreeSet;
 
-fn form(visitor: &Visitor, action: &str, fields: &Html, button: &str) -> Html {
-    html! {
-        form.act method="post" action=(action) {
-            (visitor.token())
-            (fields)
-            label.wide { "Reason" input name="reason" required maxlength="400"; }
-            button { (button) }
-        }
-    }
-}
-
-/// Authorizes a finance form, stores its decision through `work`, and redirects to `next`.
-async fn decide(
-    pages: &Pages,
-    visitor: &Visitor,
-    body: &[u8],
-    next: &str,
-    work: impl FnOnce(&mut Connection, &Form, &Author) -> anyhow::Result<()> + Send + 'static,
-) -> Result<Response, Failure> {
-    visitor.require(Role::Finance, "/debts")?;
-    let form = visitor.form(body)?;
-    let author = Author { name: visitor.member.name.clone(), reason: reason(&form)? };
-    let done = pages.0.app.database.run(move |connection| work(connection, &form, &author)).await;
-    done.map_err(|error| Failure::new(StatusCode::CONFLICT, &format!("{error:#}")))?;
-    pages.0.app.wake.notify_one();
-    Ok(redirect(next))
+/// Changes with every write-off, from the moment it is requested.
+fn write_offs(debt: &Debtor) -> String {
+    let requested = debt.write_off.as_ref().map_or(Amount::ZERO, |(amount, _)| *amount);
+    (debt.written_off + requested).to_plain_text()
 }
 
 pub(super) async fn debts(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {
-    visitor.require(Role::Finance, "/debts")?;
+    visitor.require_decider()?;
     let row = |debt: &Debtor| {
         let currency = debt.currency;
-        let fields = html! {
-            (hidden("account", &debt.account))
-            (hidden("currency", currency))
-            label { "Amount" input name="amount" value=(debt.owed.to_text(currency)) required inputmode="decimal"; }
-        };
         let action = match &debt.write_off {
-            Some((amount, _)) => html! { (money(*amount, currency)) " are being written off" },
-            None => form(&visitor, "/debts/write-off", &fields, "Write off"),
+            Some((amount, _)) => html! { span.wait { (money(*amount, currency)) " are being written off" } },
+            None => Action::new("/debts/write-off", "Write off")
+                .effect(format!("{} no longer owes the amount, and the marketplace bears it.", debt.account))
+                .about("account", &debt.account)
+                .about("currency", currency)
+                .seen(write_offs(debt))
+                .input(
+                    Input::amount("amount", format!("Amount ({currency})"))
+                        .value(debt.owed.to_text(currency)),
+                )
+                .input(Input::reason("Reason"))
+                .render(&visitor),
         };
         vec![
             moment(debt.since),
@@ -70,98 +52,72 @@ pub(super) async fn debts(State(pages): State<Pages>, visitor: Visitor) -> Resul
         @if rows.is_empty() {
             p.good { "Nobody owes money." }
         } @else {
-            (table(&["Since (UTC)", "Seller", "Debt", ""], &rows))
+            (table(&["Since", "Seller", "Debt", ""], &rows))
         }
     };
     Ok(visitor.page("Debts", "/debts", &content))
 }
 
-pub(super) async fn write_off(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let now = pages.0.app.now();
-    decide(&pages, &visitor, &body, "/debts", move |connection, form, author| {
-        let wanted = ["currency", "amount"].map(|name| Some(field(form, name)));
-        decisions::write_off(connection, field(form, "account"), wanted, author, now).map(drop)
-    })
-    .await
+pub(super) async fn write_off(form: Submission) -> Result<Response, Failure> {
+    form.visitor.require_decider()?;
+    let next = form.once(|connection, form| {
+        let (account, code) = (form.field("account"), form.field("currency"));
+        let debt = Currency::from_code(code).map(|currency| debtors::load(connection, account, currency));
+        let debt = debt.transpose()?.flatten().filter(Debtor::is_in_debt).ok_or_else(|| {
+            Failure::new(StatusCode::CONFLICT, &format!("The seller {account} no longer owes any {code}."))
+        })?;
+        form.require_unchanged(&write_offs(&debt))?;
+        // A missing amount is rejected as malformed. It must not mean the whole debt.
+        let amount = form.amount("amount").unwrap_or_default();
+        let wanted = [Some(code), Some(amount.as_str())];
+        decisions::write_off(connection, account, wanted, &form.author()?, form.pages.0.app.now())?;
+        Ok("/debts".to_owned())
+    });
+    Ok(redirect(&next.await?))
 }
 
 /// The forms that apply to a dispute.
 pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> Html {
-    if visitor.require(Role::Finance, "/debts").is_err() {
+    if !visitor.may_decide() {
         return Html::default();
     }
-    let action = format!("/disputes/{}/decide", encode(&dispute.id));
-    let orders: BTreeSet<_> =
-        dispute.parts.iter().filter(|part| !part.is_unowned()).map(|part| &part.order).collect();
-    let returned = html! {
-        label { "Returned in all, in " (dispute.currency) input name="returned" required inputmode="decimal"; }
-    };
-    let order =
-        html! { label { "Order" select name="order" { @for order in &orders { option { (order) } } } } };
+    let path = format!("/disputes/{}/decide", encode(&dispute.id));
+    let orders: BTreeSet<&str> =
+        dispute.parts.iter().filter(|part| !part.is_unowned()).map(|part| part.order.as_str()).collect();
+    let give_back = Action::new(&path, "Give back")
+        .effect("The sellers get back what the provider has returned.")
+        .input(Input::amount("returned", format!("Returned amount, in all ({})", dispute.currency)));
+    let assign = Action::new(&path, "Assign to this order")
+        .title("Assign to one order")
+        .effect("That order's seller pays the fee, and the dispute up to the order's value.")
+        .input(Input::choice("order", "Order", orders.iter().map(|order| (*order, *order))));
+    let render = |form: Action| form.input(Input::reason("Reason")).render(visitor);
     html! {
-        @if dispute.needs_returned_amount() { (form(visitor, &action, &returned, "Give back")) }
-        @if orders.len() > 1 { (form(visitor, &action, &order, "Assign to this order")) }
+        @if dispute.needs_returned_amount() { (render(give_back)) }
+        @if orders.len() > 1 { (render(assign)) }
     }
 }
 
-pub(super) async fn dispute(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    Path(id): Path<String>,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let app = &pages.0.app;
-    let (clearing, keeps_commission, now) = (app.clearing(), app.policies.keeps_commission(), app.now());
-    decide(&pages, &visitor, &body, &format!("/disputes/{}", encode(&id)), move |connection, form, author| {
-        let decision = match form.get("order") {
-            Some(order) => DisputeDecision::Order(order.clone()),
-            None => DisputeDecision::Returned(field(form, "returned").to_owned()),
+pub(super) async fn dispute(Path(id): Path<String>, form: Submission) -> Result<Response, Failure> {
+    form.visitor.require_decider()?;
+    let next = form.once(move |connection, form| {
+        let decision = match form.filled("order") {
+            Some(order) => DisputeDecision::Order(order.to_owned()),
+            // A missing amount is rejected as malformed.
+            None => DisputeDecision::Returned(form.amount("returned").unwrap_or_default()),
         };
-        decisions::dispute(connection, &id, &decision, author, &clearing, keeps_commission, now)
-    })
-    .await
-}
-
-/// The form that releases an order's held money, if the visitor may use it.
-pub(super) fn release_form(visitor: &Visitor, checkout: &str, order: &Order) -> Html {
-    let is_refused = order.release_refusal().is_some();
-    let is_possible = order.status == OrderStatus::Success
-        && !order.held_amount().is_zero()
-        && (order.hold.is_some() || is_refused);
-    if !is_possible || visitor.require(Role::Finance, "/debts").is_err() {
-        return Html::default();
-    }
-    // An order whose money the policy holds back has no releases yet.
-    let name = order.hold.clone().unwrap_or_default().next_name("staff");
-    let fields = html! {
-        (hidden("order", &order.id))
-        (hidden("release", name))
-        label { "Amount of " (order.id) input name="amount" placeholder="the rest" inputmode="decimal"; }
-        @if is_refused { label { "To the account" input name="recipient" required maxlength="128"; } }
-    };
-    let button = if is_refused { "Book elsewhere" } else { "Release to the seller" };
-    form(visitor, &format!("/payments/{}/release", encode(checkout)), &fields, button)
-}
-
-pub(super) async fn release(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    Path(id): Path<String>,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let (clearing, now) = (pages.0.app.clearing(), pages.0.app.now());
-    decide(&pages, &visitor, &body, &format!("/payments/{}", encode(&id)), move |connection, form, author| {
-        // The name is stored in the wallet's log, which must not hold free text.
-        let number: u32 = field(form, "release").trim_start_matches("staff/").parse()?;
-        let [amount, recipient] =
-            ["amount", "recipient"].map(|name| Some(field(form, name)).filter(|text| !text.is_empty()));
-        let name = format!("staff/{number}");
-        let wanted = ReleaseRequest { order: field(form, "order"), name: Some(&name), amount, recipient };
-        decisions::release(connection, wanted, author, &clearing, now)
-    })
-    .await
+        let app = &form.pages.0.app;
+        let (clearing, keeps_commission) = (app.clearing(), app.policies.keeps_commission());
+        decisions::dispute(
+            connection,
+            &id,
+            &decision,
+            &form.author()?,
+            &clearing,
+            keeps_commission,
+            app.now(),
+        )?;
+        Ok(format!("/disputes/{}", encode(&id)))
+    });
+    Ok(redirect(&next.await?))
 }

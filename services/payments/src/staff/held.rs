@@ -21,7 +21,13 @@ fn row(held: &HeldMoney) -> Vec<Html> {
         Some((order, seller)) => (statements::link_to(seller, held.currency), text(order)),
         None => (Html::default(), text("a failed refund or a manual booking")),
     };
-    let until = html! { @if let Some(until) = held.until { (moment(until)) } };
+    let until = html! {
+        @if held.is_rejected && held.amount > held.reserved {
+            span.bad { "release rejected: needs a decision" }
+        } @else if let Some(until) = held.until {
+            (moment(until))
+        }
+    };
     let [amount, reserved] = [held.amount, held.reserved].map(|amount| money(amount, held.currency));
     vec![seller, order, link(&held.checkout), amount, reserved, until]
 }
@@ -43,7 +49,7 @@ pub(super) async fn list(State(pages): State<Pages>, visitor: Visitor) -> Result
                 @if all.len() > MAX_ROWS { "These are the first " (MAX_ROWS) " of " (all.len()) " rows. " }
                 a href="/held.csv" { "Download all as CSV" }
             }
-            (table(&["Seller", "Order", "Payment", "Held", "Of which leaving", "Until (UTC)"], &rows))
+            (table(&["Seller", "Order", "Payment", "Held", "Of which leaving", "Until"], &rows))
         }
     };
     Ok(visitor.page("Held money", "/held", &content))

@@ -117,9 +117,20 @@ pub(super) fn table(columns: &[&str], rows: &[Vec<Html>]) -> Html {
             } }
             tbody {
                 @for row in rows {
-                    tr { @for (name, cell) in columns.iter().zip(row) { td data-label=(name) { (cell) } } }
+                    tr { @for (name, content) in columns.iter().zip(row) { (cell(name, content)) } }
                 }
             }
+        }
+    }
+}
+
+/// On narrow screens a cell is a flex container. Its content is wrapped in one element, because each word and amount
+/// would otherwise become a column of its own.
+fn cell(column: &str, content: &Html) -> Html {
+    let markup = content.clone().into_string();
+    html! {
+        td data-label=(column) class=[markup.starts_with(AMOUNT).then_some("amounts")] {
+            @if !markup.is_empty() { div { (content) } }
         }
     }
 }
@@ -151,7 +162,7 @@ pub(super) fn hidden(name: &str, value: impl Display) -> Html {
 
 /// Serves the stylesheet. Its colours have a contrast ratio of at least 4.5 in both light and dark mode.
 pub(super) async fn style() -> Response {
-    ([(CONTENT_TYPE, "text/css; charset=utf-8"), (CACHE_CONTROL, "max-age=3600")], STYLE).into_response()
+    ([(CONTENT_TYPE, "text/css; charset=utf-8"), (CACHE_CONTROL, "no-cache")], STYLE).into_response()
 }
 
 const STYLE: &str = include_str!("style.css");

@@ -1,10 +1,13 @@
 //! Mismatches, and the manual bookings that close them.
 
 use super::access::Role;
-use super::html::{facts, hidden, money, table, text};
-use super::payments::{PAGE, link, moment, typed_amount};
-use super::{Failure, Form, Pages, Visitor, encode, field, form_of, reason, redirect, words};
-use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft, OWN_STATEMENT, sending};
+use super::action::{Action, Input};
+use super::html::{facts, money, table, text};
+use super::payments::{PAGE, link, moment};
+use super::submission::Submission;
+use super::words::{self, sentence};
+use super::{Failure, Form, Pages, Visitor, encode, field, form_of, redirect};
+use crate::bookings::{Booking, BookingError, BookingStatus, Draft, OWN_STATEMENT, sending};
 use crate::database::mismatches::{self, StoredMismatch};
 use crate::database::reconciliations::expected::Subject;
 use crate::database::{Connection, bookings, statements};
@@ -12,7 +15,6 @@ use crate::executor::{BANK, FEES};
 use crate::money::Amount;
 use crate::time::Time;
 use crate::{comparison, exports};
-use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -23,22 +25,13 @@ use std::collections::btree_map::Entry;
 impl From<BookingError> for Failure {
     fn from(error: BookingError) -> Self {
         let status = match error {
-            BookingError::Database(error) => {
-                tracing::warn!("a booking may not have been stored: {error}");
-                let advice = "The database does not answer. Send the same form again: it counts once.";
-                return Self::new(StatusCode::SERVICE_UNAVAILABLE, advice);
-            }
+            BookingError::Database(error) => return error.into(),
             BookingError::Invalid(_) => StatusCode::BAD_REQUEST,
             BookingError::NotFound(_) => StatusCode::NOT_FOUND,
             BookingError::Conflict(_) => StatusCode::CONFLICT,
         };
         Self::new(status, &sentence(&error.to_string()))
     }
-}
-
-fn sentence(message: &str) -> String {
-    let mut characters = message.chars();
-    characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).chain(['.']).collect()
 }
 
 /// Parses the pagination cursor: the time and id of the previous page's last row.
@@ -66,7 +59,7 @@ fn known_link(known: &str) -> Html {
     html! { (kind) " " a href={ "/" (kind) "s/" (encode(id)) } { (id) } }
 }
 
-fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Html) -> Html {
+fn article(mismatch: &StoredMismatch, suggested: &Draft, visitor: &Visitor) -> Html {
     let amount =
         |amount: Option<Amount>| amount.map_or(text("nothing"), |amount| money(amount, mismatch.currency));
     let amounts = html! {
@@ -82,35 +75,25 @@ fn article(mismatch: &StoredMismatch, suggested: &Draft, token: &Html) -> Html {
         ("To do", advice.map(text)),
         ("Id", Some(text(&mismatch.id))),
     ]);
-    let hidden = html! { (token) (hidden("id", &mismatch.id)) };
     let [from, to, amount] =
         [&suggested.from, &suggested.to, &suggested.amount].map(|it| it.as_deref().unwrap_or_default());
+    let book = Action::new("/mismatches/book", "Book and close")
+        .title("Book by hand")
+        .about("id", &mismatch.id)
+        .input(Input::account("from", "From account").value(from))
+        .input(Input::account("to", "To account").value(to))
+        .input(Input::amount("amount", format!("Amount ({})", mismatch.currency)).value(amount))
+        .input(Input::reason("Reason (appears on the statements)"));
+    let close = Action::new("/mismatches/close", "Close")
+        .title("Close without a booking")
+        .about("id", &mismatch.id)
+        .input(Input::reason("Reason (how it was solved)"));
     html! {
         article {
             h2 { (mismatch.date) " " (mismatch.reference) }
             (facts)
-            details.action {
-                summary { "Book by hand" }
-                form.act method="post" action="/mismatches/book" {
-                    (hidden)
-                    label { "From account" input name="from" value=(from) list="accounts" required maxlength="64"; }
-                    label { "To account" input name="to" value=(to) list="accounts" required maxlength="64"; }
-                    label {
-                        "Amount (" (mismatch.currency) ")"
-                        input name="amount" value=(amount) size="10" inputmode="decimal" required;
-                    }
-                    label.wide { "Why (appears on the statements)" input name="reason" required maxlength="500"; }
-                    button.main { "Book and close" }
-                }
-            }
-            details.action {
-                summary { "Close without a booking" }
-                form.act method="post" action="/mismatches/close" {
-                    (hidden)
-                    label.wide { "How it was solved" input name="reason" required maxlength="500"; }
-                    button { "Close" }
-                }
-            }
+            (book.render(visitor))
+            (close.render(visitor))
         }
     }
 }
@@ -152,7 +135,7 @@ pub(super) async fn list(
         ))
     };
     let (found, is_of_bank, booking, count, compared) = pages.0.reader.run(look).await?;
-    let (token, clearing) = (visitor.token(), pages.0.app.clearing());
+    let clearing = pages.0.app.clearing();
     let content = html! {
         (outcome(booking.as_ref()))
         @if count == 0 {
@@ -162,12 +145,12 @@ pub(super) async fn list(
             datalist #accounts { @for account in [&*clearing, BANK, FEES] { option value=(account) {} } }
         }
         @for mismatch in &found {
-            (article(mismatch, &Draft::suggested(mismatch, is_of_bank[&mismatch.statement], &clearing), &token))
+            (article(mismatch, &Draft::suggested(mismatch, is_of_bank[&mismatch.statement], &clearing), &visitor))
         }
         (more("/mismatches", found.len(), found.last().map(|last| (last.found_at, &*last.id))))
         p.muted { "Payments and wallet were last compared: " (compared.map_or(text("never"), moment)) }
         @if visitor.may(Role::Operator) {
-            form method="post" action="/compare" { (token) button { "Compare now" } }
+            form method="post" action="/compare" { (visitor.token()) button { "Compare now" } }
         }
     };
     Ok(visitor.page("Mismatches", "/mismatches", &content))
@@ -178,71 +161,58 @@ pub(super) async fn file(State(pages): State<Pages>, visitor: Visitor) -> Result
     pages.stream("mismatches.csv", exports::mismatches()).await
 }
 
-/// Authorizes and parses a finance form. Returns the form, its target's id, and the author with their reason.
-fn decision(visitor: &Visitor, body: &[u8]) -> Result<(Form, String, Author), Failure> {
-    visitor.require(Role::Finance, "/mismatches")?;
-    let form = visitor.form(body)?;
-    let (id, author) = (field(&form, "id").to_owned(), Author::new(&visitor.member.name, &reason(&form)?)?);
-    Ok((form, id, author))
-}
-
-/// Sends a booking to the wallet, and goes to a page that shows the outcome.
-async fn send(pages: &Pages, booking: Booking, path: &str) -> Result<Response, Failure> {
-    let (app, path) = (&pages.0.app, format!("{path}?booking={}", booking.id()));
-    sending::send_now(app, booking).await.map_err(BookingError::from)?;
+/// Sends the booking with this id to the wallet unless it has an outcome, and goes to a page that shows the outcome.
+async fn send(pages: &Pages, id: String, path: &str) -> Result<Response, Failure> {
+    let (app, path) = (&pages.0.app, format!("{path}?booking={id}"));
+    if let Some(booking) = app.database.run(move |connection| bookings::load(connection, &id)).await? {
+        sending::send_now(app, booking).await?;
+    }
     Ok(redirect(&path))
 }
 
-pub(super) async fn book(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let (form, id, author) = decision(&visitor, &body)?;
-    let [from, to, amount] =
-        ["from", "to", "amount"].map(|name| form.get(name).filter(|text| !text.is_empty()).cloned());
-    let amount = amount.map(|typed| typed_amount(&typed).map_or(typed, Amount::to_plain_text));
+pub(super) async fn book(State(pages): State<Pages>, form: Submission) -> Result<Response, Failure> {
+    form.visitor.require_decider()?;
     let (clearing, now) = (pages.0.app.clearing(), pages.0.app.now());
-    let work = move |connection: &mut Connection| {
-        bookings::book(connection, &id, Draft { from, to, amount }, author, &clearing, now)
-    };
-    send(&pages, pages.0.app.database.run(work).await?, "/mismatches").await
+    let id = form.once(move |connection, form| {
+        let [from, to] = ["from", "to"].map(|name| form.filled(name).map(str::to_owned));
+        let draft = Draft { from, to, amount: form.amount("amount") };
+        Ok(bookings::book(connection, form.field("id"), draft, form.author()?, &clearing, now)?
+            .id()
+            .to_owned())
+    });
+    send(&pages, id.await?, "/mismatches").await
 }
 
-pub(super) async fn close(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let ((_, id, author), now) = (decision(&visitor, &body)?, pages.0.app.now());
-    pages.0.app.database.run(move |connection| bookings::close(connection, &id, &author, now)).await?;
-    Ok(redirect("/mismatches"))
+pub(super) async fn close(form: Submission) -> Result<Response, Failure> {
+    form.visitor.require_decider()?;
+    let next = form.once(|connection, form| {
+        bookings::close(connection, form.field("id"), &form.author()?, form.pages.0.app.now())?;
+        Ok("/mismatches".to_owned())
+    });
+    Ok(redirect(&next.await?))
 }
 
-pub(super) async fn reverse(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    body: Bytes,
-) -> Result<Response, Failure> {
-    let ((_, id, author), now) = (decision(&visitor, &body)?, pages.0.app.now());
-    let work = move |connection: &mut Connection| bookings::reverse(connection, &id, author, now);
-    send(&pages, pages.0.app.database.run(work).await?, "/bookings").await
+pub(super) async fn reverse(State(pages): State<Pages>, form: Submission) -> Result<Response, Failure> {
+    form.visitor.require_decider()?;
+    let now = pages.0.app.now();
+    let id = form.once(move |connection, form| {
+        Ok(bookings::reverse(connection, form.field("id"), form.author()?, now)?.id().to_owned())
+    });
+    send(&pages, id.await?, "/bookings").await
 }
 
-pub(super) async fn compare(
-    State(pages): State<Pages>,
-    visitor: Visitor,
-    body: Bytes,
-) -> Result<Response, Failure> {
+/// A comparison moves no money and reports each difference once, so this form needs no id.
+pub(super) async fn compare(Submission { pages, visitor, .. }: Submission) -> Result<Response, Failure> {
     visitor.require(Role::Operator, "/mismatches")?;
-    visitor.form(&body)?;
     let compared = crate::books::compare(&pages.0.app).await;
     compared.map_err(|reason| Failure::new(StatusCode::SERVICE_UNAVAILABLE, &reason))?;
     tracing::info!(member = visitor.member.name, "has compared payments and wallet");
     Ok(redirect("/mismatches"))
 }
 
-fn booking_row(booking: &Booking, is_in_effect: bool, token: &Html) -> Vec<Html> {
+fn booking_row(booking: &Booking, is_in_effect: bool, visitor: &Visitor) -> Vec<Html> {
+    let reverse =
+        Action::new("/bookings/reverse", "Reverse").about("id", booking.id()).input(Input::reason("Reason"));
     let state = match (booking.status, &booking.reverses) {
         (BookingStatus::Pending, _) => html! { span.wait { "waits for the wallet" } },
         (BookingStatus::Rejected, _) => {
@@ -253,15 +223,7 @@ fn booking_row(booking: &Booking, is_in_effect: bool, token: &Html) -> Vec<Html>
         (BookingStatus::Done, None) => html! {
             div {
                 span.good { "booked" }
-                details.action {
-                    summary { "Reverse" }
-                    form.act method="post" action="/bookings/reverse" {
-                        (token)
-                        (hidden("id", booking.id()))
-                        label { "Why" input name="reason" required maxlength="500"; }
-                        button { "Reverse" }
-                    }
-                }
+                (reverse.render(visitor))
             }
         },
     };
@@ -284,24 +246,26 @@ pub(super) async fn bookings(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Failure> {
     visitor.require(Role::Finance, "/bookings")?;
-    let (query, token) = (form_of(query.unwrap_or_default().as_bytes()), visitor.token());
+    let query = form_of(query.unwrap_or_default().as_bytes());
     let look = move |connection: &mut Connection| {
         let after = cursor(&query);
         let found = bookings::list(connection, after.as_ref().map(|(at, id)| (*at, id.as_str())), PAGE)?;
-        let mut rows = Vec::new();
+        let mut are_in_effect = Vec::new();
         for booking in &found {
             let all = bookings::of_mismatch(connection, &booking.mismatch)?;
-            rows.push(booking_row(booking, bookings::last_in_effect(&all) == Some(booking), &token));
+            are_in_effect.push(bookings::last_in_effect(&all) == Some(booking));
         }
-        Ok((found, rows, bookings::load(connection, field(&query, "booking"))?))
+        Ok((found, are_in_effect, bookings::load(connection, field(&query, "booking"))?))
     };
-    let (found, rows, booking) = pages.0.reader.run(look).await?;
+    let (found, are_in_effect, booking) = pages.0.reader.run(look).await?;
+    let row = |(booking, is_in_effect)| booking_row(booking, is_in_effect, &visitor);
+    let rows: Vec<_> = found.iter().zip(are_in_effect).map(row).collect();
     let content = html! {
         (outcome(booking.as_ref()))
         @if rows.is_empty() {
             p { "Nothing was booked by hand. Bookings are made on the page " a href="/mismatches" { "Mismatches" } "." }
         } @else {
-            (table(&["Time (UTC)", "From", "To", "Amount", "By", "Why", "State"], &rows))
+            (table(&["Time", "From", "To", "Amount", "By", "Why", "State"], &rows))
             (more("/bookings", found.len(), found.last().map(|last| (last.booked_at, last.id()))))
             p { a href="/bookings.csv" { "Download as CSV" } }
         }

@@ -5,9 +5,11 @@
 //! |---|---|
 //! | `access` | roles, passwords, sessions and login throttling |
 //! | `html`, `style.css`, `words` | layout, and plain-language descriptions of a payment's steps |
-//! | `payments`, `story` | search, slow payments, and one payment's history |
+//! | `action`, `submission`, `rejection` | what all forms share: rendering, acting once, and keeping a failed form |
+//! | `payments`, `story`, `summary` | search, slow payments, and one payment's history and state |
+//! | `orders`, `held` | refunding an order, and releasing and listing held money |
 //! | `movements`, `movement_story` | lists and histories of pay-outs, refunds and disputes |
-//! | `queues` | dead-lettered work and undelivered webhooks |
+//! | `queues`, `webhooks` | dead-lettered work; webhooks to shops |
 //! | `decisions` | debts and write-offs; assigning a dispute |
 //! | `mismatches` | mismatches, and the bookings that close them |
 //! | `statements` | account statements |
@@ -16,35 +18,45 @@
 //! # Invariants
 //! - User-supplied text is always escaped, because no page marks a string as HTML.
 //! - Every action requires the CSRF token of the member's session, and is recorded with the member's name.
+//! - A form acts at most once, however often it is sent.
 
 pub mod access;
+mod action;
 mod decisions;
 mod held;
 mod html;
 mod mismatches;
 mod movement_story;
 mod movements;
+mod orders;
 mod payments;
 mod queues;
 pub(crate) mod reader;
+mod rejection;
 mod reports;
 mod statements;
 mod story;
+mod submission;
+mod summary;
+mod webhooks;
 mod words;
 
+use crate::database::staff_forms::{self, Key};
 use crate::database::{Connection, DatabaseError};
 use crate::executor::App;
 use crate::exports::Part;
 use crate::links::encode;
 use crate::logins::LiveLogins;
 use crate::spreadsheet::BYTE_ORDER_MARK;
-use access::{LoginThrottle, Member, Role, SESSION, is_equal};
+use crate::time::Time;
+use access::{LoginThrottle, Member, Role, SESSION};
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::{DefaultBodyLimit, FromRequestParts, RawQuery, State};
-use axum::http::header::{COOKIE, LOCATION, RETRY_AFTER, SET_COOKIE};
+use axum::extract::{FromRequestParts, RawQuery, State};
+use axum::http::header::{COOKIE, LOCATION, REFRESH, RETRY_AFTER, SET_COOKIE};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use futures_util::{StreamExt, stream};
@@ -52,8 +64,10 @@ use html::{alert, hidden, page};
 use http_common::server::Peer;
 use maud::{Html, html};
 use reader::Reader;
+use rejection::Rejected;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use submission::Submission;
 use tokio::sync::Semaphore;
 
 const COOKIE_NAME: &str = "payments_staff";
@@ -61,8 +75,8 @@ const COOKIE_NAME: &str = "payments_staff";
 const MAX_BODY: usize = 16 << 10;
 /// The maximum number of concurrent password checks. Each needs 19 MiB.
 const CHECKS: usize = 2;
-/// A reason is truncated to this many characters.
-const LONGEST_REASON: usize = 500;
+/// While the database is unavailable, a page reloads itself after this many seconds.
+const RELOAD_SECONDS: u32 = 3;
 
 type Form = BTreeMap<String, String>;
 
@@ -119,17 +133,18 @@ impl Pages {
 
 /// The routes of the pages.
 pub(crate) fn router(pages: Pages) -> Router {
-    Router::new()
+    let routes = Router::new()
         .route("/", get(payments::list))
         .route("/payments.csv", get(reports::payments_file))
         .route("/payments/{id}", get(story::show))
         .route("/payments/{id}/resend", post(queues::resend))
         .route("/payments/{id}/give-up", post(queues::give_up))
-        .route("/payments/{id}/release", post(decisions::release))
+        .route("/payments/{id}/release", post(orders::release))
+        .route("/payments/{id}/refund", post(orders::refund))
         .route("/slow", get(payments::slow))
         .route("/stopped", get(queues::stopped))
-        .route("/webhooks", get(queues::webhooks))
-        .route("/webhooks/resend", post(queues::resend_webhook))
+        .route("/webhooks", get(webhooks::list))
+        .route("/webhooks/resend", post(webhooks::resend))
         .merge(movements::router())
         .route("/disputes/{id}/decide", post(decisions::dispute))
         .route("/held", get(held::list))
@@ -153,8 +168,8 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/logout", post(log_out))
         .route("/style.css", get(html::style))
         .fallback(|| async { error_page(StatusCode::NOT_FOUND, "Not found", "There is no such page.") })
-        .layer(DefaultBodyLimit::max(MAX_BODY))
-        .with_state(pages)
+        .with_state(pages);
+    routes.clone().layer(from_fn_with_state(routes, rejection::keep_form))
 }
 
 /// Renders an error page.
@@ -169,39 +184,66 @@ fn redirect(path: &str) -> Response {
 }
 
 /// An error response from a staff page.
-#[derive(Debug)]
-pub(crate) struct Failure(Response);
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    status: StatusCode,
+    reason: String,
+}
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        self.0
+        let title = match self.status {
+            StatusCode::NOT_FOUND => "Not found",
+            StatusCode::SERVICE_UNAVAILABLE => "No current data",
+            _ => "Not done",
+        };
+        let mut response = error_page(self.status, title, &self.reason);
+        // `rejection::keep_form` looks for it.
+        response.extensions_mut().insert(self);
+        response
     }
 }
 
 impl Failure {
     fn new(status: StatusCode, reason: &str) -> Self {
-        let title = if status == StatusCode::NOT_FOUND { "Not found" } else { "Not done" };
-        Self(error_page(status, title, reason))
+        Self { status, reason: reason.to_owned() }
     }
 }
 
 impl From<DatabaseError> for Failure {
     fn from(error: DatabaseError) -> Self {
-        tracing::warn!("a page cannot be shown: {error}");
+        tracing::warn!("a staff page has failed: {error}");
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            "The database does not answer, or the search took too long. Try a shorter time.",
+            "The database does not answer in time. If this was a search, try a shorter period.",
         )
     }
 }
 
-/// A member of the staff who is logged in.
+/// The reason for rejecting a decision, in the words that the command line shows too.
+impl From<anyhow::Error> for Failure {
+    fn from(error: anyhow::Error) -> Self {
+        match error.downcast::<DatabaseError>() {
+            Ok(error) => error.into(),
+            Err(error) => Self::new(StatusCode::CONFLICT, &words::sentence(&error.to_string())),
+        }
+    }
+}
+
+/// A member of the staff who is logged in, and their request.
 #[derive(Clone, Debug)]
 pub(crate) struct Visitor {
     member: Member,
+    /// The id of the login session.
+    session: String,
     form_token: String,
+    /// The requested path and query.
+    path: String,
+    arrived_at: Time,
     /// Why money waits, if it does. Every page says so.
     obstacle: Option<String>,
+    /// The form whose rejection this page shows.
+    rejected: Option<Arc<Rejected>>,
 }
 
 impl Visitor {
@@ -212,6 +254,8 @@ impl Visitor {
 
     fn page(&self, title: &str, here: &str, content: &Html) -> Response {
         let content = html! {
+            p.muted.age { "As of " (payments::moment(self.arrived_at)) ". " a href=(self.path) { "Reload" } }
+            @if let Some(reason) = self.rejected.as_deref().and_then(Rejected::take_reason) { (alert(reason)) }
             @if let Some(obstacle) = &self.obstacle {
                 (alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}.")))
             }
@@ -222,6 +266,15 @@ impl Visitor {
 
     fn may(&self, role: Role) -> bool {
         self.member.role >= role
+    }
+
+    /// Whether the member may decide about money: finance, for all sellers.
+    fn may_decide(&self) -> bool {
+        self.require_decider().is_ok()
+    }
+
+    fn require_decider(&self) -> Result<(), Failure> {
+        self.require(Role::Finance, "/debts")
     }
 
     /// Checks that the member has at least `role`, and is not barred from `path` by a restriction to certain
@@ -235,27 +288,6 @@ impl Visitor {
             &format!("This needs the role {}, for all sellers.", role.name()),
         ))
     }
-
-    /// Parses a submitted form and verifies its CSRF token.
-    fn form(&self, body: &[u8]) -> Result<Form, Failure> {
-        let form = form_of(body);
-        if form.get("token").is_some_and(|token| is_equal(token, &self.form_token)) {
-            return Ok(form);
-        }
-        Err(Failure::new(StatusCode::FORBIDDEN, "This form is too old: load its page again."))
-    }
-}
-
-/// Extracts a form's `reason` field, which irreversible actions require.
-fn reason(form: &Form) -> Result<String, Failure> {
-    let reason: String = form
-        .get("reason")
-        .map(|text| text.chars().filter(|c| !c.is_control()).take(LONGEST_REASON).collect())
-        .unwrap_or_default();
-    if reason.is_empty() {
-        return Err(Failure::new(StatusCode::BAD_REQUEST, "Write the reason, so that others can follow it."));
-    }
-    Ok(reason)
 }
 
 impl FromRequestParts<Pages> for Visitor {
@@ -265,17 +297,38 @@ impl FromRequestParts<Pages> for Visitor {
         let cookies = parts.headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
         let mut cookies =
             cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
-        let session = cookies.find(|(name, _)| *name == COOKIE_NAME);
-        let logins = pages.0.logins.current();
-        let session = session.and_then(|(_, value)| logins.staff.session(value, pages.0.app.now()));
-        if let Some((member, until)) = session {
-            let obstacle = pages.0.app.books.obstacle();
-            return Ok(Self { member: member.clone(), form_token: member.form_token(until), obstacle });
+        let cookie = cookies.find(|(name, _)| *name == COOKIE_NAME);
+        let (logins, now) = (pages.0.logins.current(), pages.0.app.now());
+        let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+        if let Some((member, session)) = cookie.and_then(|(_, value)| logins.staff.session(value, now))
+            && !has_logged_out(pages, member, session).await.map_err(unavailable)?
+        {
+            return Ok(Self {
+                member: member.clone(),
+                session: session.to_owned(),
+                form_token: member.form_token(session),
+                path: path.to_owned(),
+                arrived_at: now,
+                obstacle: pages.0.app.books.obstacle(),
+                rejected: parts.extensions.get().cloned(),
+            });
         }
-        let next = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-        let next = if parts.method == Method::GET { next } else { "/" };
+        let next = if parts.method == Method::GET { path } else { "/" };
         Err(redirect(&format!("/login?next={}", encode(next))))
     }
+}
+
+async fn has_logged_out(pages: &Pages, member: &Member, session: &str) -> Result<bool, DatabaseError> {
+    let (name, session) = (member.name.clone(), session.to_owned());
+    let logout =
+        pages.0.reader.run(move |connection| staff_forms::find(connection, &name, Key::Logout(&session)));
+    Ok(logout.await?.is_some())
+}
+
+/// The page for a database that cannot even check the session. It reloads itself until the database is back.
+fn unavailable(error: DatabaseError) -> Response {
+    let failure = Failure { reason: "The database does not answer.".to_owned(), ..error.into() };
+    ([(REFRESH, HeaderValue::from(RELOAD_SECONDS))], failure).into_response()
 }
 
 /// Returns `path` if it is local to this site, and `/` otherwise. This prevents open redirects after login.
@@ -355,8 +408,12 @@ async fn log_in(
     with_cookie(redirect(&next), is_tls, &member.cookie(now), SESSION.as_secs())
 }
 
-async fn log_out(State(pages): State<Pages>, visitor: Visitor, body: Bytes) -> Result<Response, Failure> {
-    visitor.form(&body)?;
+async fn log_out(Submission { pages, visitor, .. }: Submission) -> Result<Response, Failure> {
+    let now = pages.0.app.now();
+    let end = move |connection: &mut Connection| {
+        staff_forms::claim(connection, &visitor.member.name, Key::Logout(&visitor.session), "", now)
+    };
+    pages.0.app.database.run(end).await?;
     Ok(with_cookie(redirect("/login"), pages.0.is_tls, "", 0))
 }
 

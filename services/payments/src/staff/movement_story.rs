@@ -1,23 +1,25 @@
 //! The detail page of a pay-out, refund or dispute, with its history and the actions for a dead-lettered one.
 
-use super::access::Role;
 use super::html::{facts, money, table, text, words_of};
 use super::movements::{self as lists, is_seen, is_whole, section};
 use super::payments::{link, moment};
+use super::queues::{self, Stop};
 use super::story::{self, MOST_DELIVERIES, Step};
-use super::{Failure, Pages, Visitor, encode, reason, redirect};
+use super::submission::Submission;
+use super::{Failure, Pages, Visitor, redirect, webhooks};
 use crate::account_statement::{is_of_refund, subject_of};
 use crate::database::movements::{self, Kind, Movement, Reversal, Share};
 use crate::database::stories::{self, Fact, Note};
-use crate::database::{Connection, DatabaseError, disputes, search};
+use crate::database::{Connection, DatabaseError, checkouts, debtors, disputes, pay_outs, search};
 use crate::dispute::Dispute;
+use crate::dispute::debt::Debtor;
 use crate::executor::flows::story_of;
 use crate::money::Currency;
+use crate::pay_in::Checkout;
 use crate::pay_out::PayOut;
 use crate::people::money_out;
-use crate::shop_webhooks::events;
+use crate::shop_webhooks::events::{self, Delivery};
 use crate::time::Time;
-use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Html, html};
@@ -49,12 +51,11 @@ fn about_refund(attempts: Vec<(Time, Note)>, refund: &Movement) -> Vec<(Time, No
 fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, DatabaseError> {
     let Movement { id, created_at, .. } = movement;
     let checkout = movement.checkout.as_deref().unwrap_or_default();
-    let (attempts, mut entries, deliveries) = match movement.kind {
+    let (attempts, mut entries) = match movement.kind {
         Kind::PayOut => {
             let (story, account) = (story_of::<PayOut>(id), movement.accounts.concat());
             let entries = search::ledger_entries_of_account(connection, &account, id, *created_at)?;
-            let deliveries = events::deliveries(connection, Some(&story), MOST_DELIVERIES)?;
-            (stories::story(connection, &story)?, entries, deliveries)
+            (stories::story(connection, &story)?, entries)
         }
         Kind::Refund => {
             let attempts = about_refund(stories::story(connection, checkout)?, movement);
@@ -62,11 +63,11 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
             // A debt from the refund is booked without a checkout id, so look for it by account.
             let (seller, name) = (movement.accounts.concat(), format!("/{checkout}/{id}"));
             entries.extend(search::ledger_entries_of_account(connection, &seller, &name, *created_at)?);
-            (attempts, entries, Vec::new())
+            (attempts, entries)
         }
         Kind::Dispute => {
             let attempts = stories::story(connection, &story_of::<Dispute>(id))?;
-            (attempts, search::ledger_entries(connection, checkout)?, Vec::new())
+            (attempts, search::ledger_entries(connection, checkout)?)
         }
     };
     // Filter by the entry's kind too, because an order can have the same id as a refund.
@@ -76,24 +77,85 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
     });
     let mut steps: Vec<Step> = attempts.iter().map(|(at, note)| story::attempt_step(*at, note)).collect();
     steps.extend(entries.iter().flat_map(story::entry_steps));
-    steps.extend(deliveries.iter().map(story::delivery_step));
     Ok(steps)
 }
 
-fn actions(visitor: &Visitor, movement: &Movement) -> Html {
-    let Some(reason) = movement.stopped.clone() else { return Html::default() };
-    let (path, giving_up) = match movement.kind {
-        Kind::PayOut => (
-            lists::path(movement),
-            "what the provider has certainly not done is dropped, and reserved money is released",
-        ),
-        Kind::Dispute => (lists::path(movement), "for a payment of another program: no seller pays for it"),
-        Kind::Refund => (
-            format!("/payments/{}", encode(movement.checkout.as_deref().unwrap_or_default())),
-            "applies to its whole payment; the seller gets back a refund that the provider has not made",
-        ),
+/// What the page shows beside the movement itself. Each field is filled for one kind of movement.
+#[derive(Default)]
+struct Details {
+    pay_out: Option<PayOut>,
+    reversals: Vec<Reversal>,
+    deliveries: Vec<Delivery>,
+    /// The checkout of a refund.
+    checkout: Option<Checkout>,
+    dispute: Option<Dispute>,
+    /// The debts of the accounts that pay a dispute.
+    debtors: Vec<Debtor>,
+}
+
+fn details(connection: &mut Connection, movement: &Movement) -> Result<Details, DatabaseError> {
+    let (key, mut details) = (&movement.key, Details::default());
+    match (movement.kind, &movement.checkout) {
+        (Kind::PayOut, _) => {
+            details.pay_out = pay_outs::find(connection, key)?;
+            details.reversals = movements::reversals(connection, key)?;
+            details.deliveries =
+                events::deliveries(connection, Some(&story_of::<PayOut>(key)), MOST_DELIVERIES)?;
+        }
+        (Kind::Refund, Some(checkout)) => details.checkout = checkouts::load(connection, checkout)?,
+        (Kind::Refund, None) => {}
+        (Kind::Dispute, _) => {
+            details.dispute = disputes::load(connection, key)?;
+            for share in &movement.shares {
+                details.debtors.extend(debtors::load(connection, &share.account, movement.currency)?);
+            }
+        }
+    }
+    Ok(details)
+}
+
+fn actions(visitor: &Visitor, movement: &Movement, details: &Details) -> Html {
+    const OF_PAY_OUT: &str =
+        "What the provider has certainly not done is dropped, and the seller gets reserved money back.";
+    const OF_REFUND: &str =
+        "This applies to the whole payment. The seller gets back a refund that the provider has not made.";
+    const OF_DISPUTE: &str =
+        "The dispute counts as one of another program's payments, and no seller pays for it.";
+    let (stop, giving_up) = match movement.kind {
+        Kind::PayOut => (lists::stop(&visitor.member, movement), Some(OF_PAY_OUT)),
+        // The buyer's bank decides a dispute of one of our own payments.
+        Kind::Dispute => {
+            (lists::stop(&visitor.member, movement), movement.checkout.is_none().then_some(OF_DISPUTE))
+        }
+        // A refund is dead-lettered with its checkout, which may have other sellers.
+        Kind::Refund => {
+            let checkout = details.checkout.as_ref().filter(|_| movement.stopped.is_some());
+            (checkout.and_then(|checkout| Stop::of_checkout(checkout, &visitor.member)), Some(OF_REFUND))
+        }
     };
-    story::actions(visitor, &path, &lists::reason_for(&visitor.member, movement, reason), giving_up)
+    html! {
+        @if let Some(stop) = stop {
+            (stop.render(visitor, giving_up))
+        } @else if details.pay_out.as_ref().is_some_and(PayOut::is_held_up) {
+            (queues::give_up_form(visitor, &lists::path(movement), OF_PAY_OUT))
+        }
+    }
+}
+
+/// The state of an account's share of a dispute. A share is stored as settled once its shortfall is booked as a debt,
+/// which the account may still owe.
+fn share_state(share: &Share, dispute: &Movement, debtors: &[Debtor]) -> Html {
+    let debtor = debtors.iter().find(|debtor| debtor.account == share.account);
+    let shortfall = debtor.and_then(|debtor| debtor.shortfalls.of(&dispute.id));
+    let parts = shortfall.into_iter().flat_map(|it| [(it.unpaid, "owed"), (it.written_off, "written off")]);
+    let parts: Vec<_> = parts.filter(|(amount, _)| !amount.is_zero()).collect();
+    html! {
+        @if parts.is_empty() { (words_of(&share.state)) }
+        @for (index, (amount, state)) in parts.into_iter().enumerate() {
+            @if index > 0 { ", " }
+            span.wait { (money(amount, dispute.currency)) " " (state) }
+        }
+    }
 }
 
 fn reversal_table(reversals: &[Reversal], currency: Currency) -> Html {
@@ -110,7 +172,7 @@ fn reversal_table(reversals: &[Reversal], currency: Currency) -> Html {
     html! {
         @if !rows.is_empty() {
             h2 { "Reversals" }
-            (table(&["Time (UTC)", "Reversal", "Amount", "State", "Provider's id"], &rows))
+            (table(&["Time", "Reversal", "Amount", "State", "Provider's id"], &rows))
         }
     }
 }
@@ -123,14 +185,12 @@ pub(super) async fn show(
 ) -> Result<Response, Failure> {
     let look = move |connection: &mut Connection| {
         let Some(movement) = movements::load(connection, kind, &key)? else { return Ok(None) };
-        let reversals =
-            if kind == Kind::PayOut { movements::reversals(connection, &key)? } else { Vec::new() };
-        let dispute = if kind == Kind::Dispute { disputes::load(connection, &key)? } else { None };
-        Ok(Some((steps(connection, &movement)?, reversals, dispute, movement)))
+        Ok(Some((steps(connection, &movement)?, details(connection, &movement)?, movement)))
     };
     let member = &visitor.member;
     let found = pages.0.reader.run(look).await?.filter(|(.., movement)| is_seen(member, movement));
-    let (mut steps, reversals, dispute, movement) = found.ok_or_else(|| not_found(kind))?;
+    let (mut steps, details, movement) = found.ok_or_else(|| not_found(kind))?;
+    steps.extend(details.deliveries.iter().map(story::delivery_step));
     let (is_whole, currency) = (is_whole(member, &movement), movement.currency);
     let plain = |value: &Option<String>| value.as_ref().map(text);
     let facts = facts(&[
@@ -148,7 +208,7 @@ pub(super) async fn show(
         ("Reason", plain(&movement.reason)),
         ("Why it failed", plain(&movement.failure)),
         ("Evidence until", lists::evidence_due(&movement)),
-        ("Created (UTC)", Some(moment(movement.created_at))),
+        ("Created", Some(moment(movement.created_at))),
         (
             if kind == Kind::Dispute { "Provider's payment" } else { "Provider's id" },
             plain(&movement.provider_id),
@@ -156,7 +216,13 @@ pub(super) async fn show(
     ]);
     let row = |share: &Share| {
         let [amount, fee] = [share.amount, share.fee].map(|amount| money(amount, currency));
-        vec![text(&share.account), text(&share.order), amount, fee, text(words_of(&share.state))]
+        vec![
+            text(&share.account),
+            text(&share.order),
+            amount,
+            fee,
+            share_state(share, &movement, &details.debtors),
+        ]
     };
     let shares: Vec<_> =
         movement.shares.iter().filter(|share| member.sees(&share.account)).map(row).collect();
@@ -166,50 +232,47 @@ pub(super) async fn show(
         steps.iter_mut().for_each(|(.., original)| original.clear());
     }
     let content = html! {
-        (actions(&visitor, &movement))
         (facts)
+        (actions(&visitor, &movement, &details))
         @if !shares.is_empty() {
             h2 { "Who pays" }
             (table(&["Account", "Order", "Amount", "Fee", "State"], &shares))
         }
-        @if let Some(dispute) = &dispute { (super::decisions::dispute_forms(&visitor, dispute)) }
-        (reversal_table(&reversals, currency))
+        @if let Some(dispute) = &details.dispute { (super::decisions::dispute_forms(&visitor, dispute)) }
+        (reversal_table(&details.reversals, currency))
+        (webhooks::section(&visitor, &details.deliveries))
         // The history shows every seller's amounts, so the member must be allowed to see all of them.
         @if is_whole && !steps.is_empty() { (story::timeline(steps)) }
     };
     Ok(visitor.page(&format!("{} {}", section(kind).name, movement.id), "", &content))
 }
 
-/// Resumes or abandons a dead-lettered pay-out or dispute.
+/// Resumes or abandons a pay-out or dispute.
 pub(super) async fn decide(
-    pages: Pages,
-    visitor: Visitor,
+    form: Submission,
     kind: Kind,
     id: String,
     gives_up: bool,
-    body: Bytes,
 ) -> Result<Response, Failure> {
+    let mut by = form.visitor.member.name.clone();
     if gives_up {
-        visitor.require(Role::Finance, "/give-up")?;
+        form.visitor.require_decider()?;
+        by = format!("{by} ({})", form.author()?.reason);
     }
-    let form = visitor.form(&body)?;
-    let member = visitor.member;
-    let by = if gives_up { format!("{} ({})", member.name, reason(&form)?) } else { member.name.clone() };
-    let clearing = pages.0.app.clearing();
-    let work = move |connection: &mut Connection| {
-        let found = movements::load(connection, kind, &id)?.filter(|movement| is_seen(&member, movement));
-        let Some(movement) = found else { return Ok(None) };
-        if movement.stopped.is_some() {
-            money_out::resume(connection, &id, &by, gives_up, &clearing)?;
-        } else {
-            // A second click on Resend is harmless, but a stale page must not abandon what a colleague has
-            // resumed.
-            anyhow::ensure!(!gives_up, "It is not stopped any more. Load its page again.");
+    let next = form.once(move |connection, form| {
+        let member = &form.visitor.member;
+        let found = movements::load(connection, kind, &id)?.filter(|movement| is_seen(member, movement));
+        let movement = found.ok_or_else(|| not_found(kind))?;
+        if !is_whole(member, &movement) {
+            return Err(queues::needs_all_sellers());
         }
-        Ok(Some(lists::path(&movement)))
-    };
-    let done = pages.0.app.database.run::<_, anyhow::Error>(work).await;
-    let path = done.map_err(|error| Failure::new(StatusCode::CONFLICT, &error.to_string()))?;
-    pages.0.app.wake.notify_one();
-    Ok(redirect(&path.ok_or_else(|| not_found(kind))?))
+        let pay_out = if kind == Kind::PayOut { pay_outs::find(connection, &id)? } else { None };
+        if movement.stopped.is_some() || (gives_up && pay_out.as_ref().is_some_and(PayOut::is_held_up)) {
+            money_out::resume(connection, &id, &by, gives_up, &form.pages.0.app.clearing())?;
+        } else if gives_up {
+            return Err(queues::not_stopped());
+        }
+        Ok(lists::path(&movement))
+    });
+    Ok(redirect(&next.await?))
 }

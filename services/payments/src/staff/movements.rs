@@ -3,6 +3,7 @@
 use super::access::{Member, Role};
 use super::html::{alert, money, table, text, words_of};
 use super::payments::{self, list_links, moment, search_form, search_of};
+use super::queues::Stop;
 use super::{Failure, Form, Pages, Visitor, encode, field, form_of, movement_story, statements};
 use crate::database::movements::{self, Kind, Movement};
 use crate::database::search::Search;
@@ -64,9 +65,7 @@ pub(super) fn router() -> Router<Pages> {
         for (action, gives_up) in
             [("resend", false), ("give-up", true)].into_iter().filter(|_| kind != Kind::Refund)
         {
-            let decide = move |State(pages), visitor, Path(id), body| {
-                movement_story::decide(pages, visitor, kind, id, gives_up, body)
-            };
+            let decide = move |Path(id), form| movement_story::decide(form, kind, id, gives_up);
             router = router.route(&format!("{path}/{key}/{action}"), post(decide));
         }
     }
@@ -94,14 +93,13 @@ pub(super) fn is_whole(member: &Member, movement: &Movement) -> bool {
     movement.accounts.iter().all(|account| member.sees(account))
 }
 
-/// The dead-letter reason to show to `member`. It is hidden unless the member may see all sellers involved,
-/// because it can name them and their amounts.
-pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -> String {
-    if is_whole(member, movement) {
-        reason
-    } else {
-        "Staff who see all of its sellers can read why.".to_owned()
-    }
+/// Why a pay-out or dispute is dead-lettered, if it is.
+pub(super) fn stop(member: &Member, movement: &Movement) -> Option<Stop> {
+    Some(Stop {
+        path: path(movement),
+        reason: movement.stopped.clone()?,
+        is_whole: is_whole(member, movement),
+    })
 }
 
 /// Renders the amount of a pay-out, refund or dispute. If it also involves sellers that the staff member may
@@ -158,7 +156,7 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
             evidence_due(movement).unwrap_or_default(),
         ]
     };
-    let mut columns = vec!["Time (UTC)", section(kind).name, "Amount", "Seller"];
+    let mut columns = vec!["Time", section(kind).name, "Amount", "Seller"];
     columns.extend(match kind {
         Kind::PayOut => &["Destination", "State"][..],
         Kind::Refund => &["Payment", "State"],

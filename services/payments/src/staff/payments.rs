@@ -103,20 +103,25 @@ fn state(found: &Found) -> Html {
     }
 }
 
-/// The buyer's name or e-mail address, or else the start of the shop's raw buyer details.
-pub(super) fn buyer(info: &str) -> String {
+/// The buyer's name or e-mail address, or else the start of the shop's raw buyer details. `email` is the checkout's
+/// `buyer_email`.
+pub(super) fn buyer(info: &str, email: Option<&str>) -> String {
     let value: serde_json::Value = serde_json::from_str(info).unwrap_or_default();
     let field = |name: &str| value.get(name).and_then(serde_json::Value::as_str);
-    let known = field("name").or_else(|| field("email")).or(value.as_str());
+    let known = field("name").or_else(|| field("email")).or(value.as_str()).or(email);
     let shown =
         known.map_or_else(|| if value.is_null() { String::new() } else { info.to_owned() }, str::to_owned);
-    shown.chars().take(80).collect()
+    let shown: String = shown.chars().take(80).collect();
+    match email {
+        Some(email) if known != Some(email) => format!("{shown} ({email})"),
+        _ => shown,
+    }
 }
 
 /// Renders a timestamp to the second, with the full value as a tooltip.
 pub(super) fn moment(time: Time) -> Html {
     let full = time.to_string();
-    html! { span.number title=(full) { (&full[..10]) " " (&full[11..19]) } }
+    html! { span.number title=(full) { (&full[..10]) " " (&full[11..19]) " UTC" } }
 }
 
 pub(super) fn link(id: &str) -> Html {
@@ -133,7 +138,7 @@ fn row(found: &Found, member: &Member) -> Vec<Html> {
         moment(found.created_at),
         link(&found.id),
         html! { span.number { (amount.to_text(found.currency)) " " (found.currency) } },
-        text(buyer(&found.buyer)),
+        text(buyer(&found.buyer, found.buyer_email.as_deref())),
         text(sellers.join(", ")),
         state(found),
     ]
@@ -228,7 +233,7 @@ pub(super) async fn list(
             }
             (movements::tables(&others, member))
         } @else {
-            (table(&["Time (UTC)", "Payment", "Amount", "Buyer", "Seller", "State"], &rows))
+            (table(&["Time", "Payment", "Amount", "Buyer", "Seller", "State"], &rows))
         }
         (list_links(&visitor, ["/", "/payments.csv"], &query, skip, rows.len()))
     };
@@ -273,7 +278,7 @@ pub(super) async fn slow(State(pages): State<Pages>, visitor: Visitor) -> Result
         @if rows.is_empty() {
             p.good { "No payment takes longer." }
         } @else {
-            (table(&["Payment", "Waits since (UTC)", "For", "What"], &rows))
+            (table(&["Payment", "Waits since", "For", "What"], &rows))
         }
     };
     Ok(visitor.page("Slow payments", "/slow", &content))

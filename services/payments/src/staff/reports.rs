@@ -68,7 +68,7 @@ fn payment_rows(found: &search::Found) -> impl Iterator<Item = Vec<Cell>> {
             Cell::text(found.created_at.to_string()),
             Cell::id(&found.id),
             Cell::id(&order.id),
-            Cell::text(buyer(&found.buyer)),
+            Cell::text(buyer(&found.buyer, None)),
             Cell::id(&order.seller),
             Cell::amount(order.amount, found.currency),
             Cell::text(found.currency.code()),

@@ -131,7 +131,7 @@ pub(super) async fn show(
         @if rows.is_empty() {
             p { "Nothing was booked in this period." }
         } @else {
-            (table(&["Time (UTC)", "What", "Reference", "Payment", "Description", "Amount", "Balance"], &rows))
+            (table(&["Time", "What", "Reference", "Payment", "Description", "Amount", "Balance"], &rows))
         }
         p {
             @if !field(&query, "after").is_empty() { (link_after("", "First page")) " " }

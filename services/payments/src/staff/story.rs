@@ -1,16 +1,16 @@
 //! The detail page of a payment, with its full history.
 
-use super::access::Role;
 use super::html::{money, table, text};
 use super::payments::{buyer, moment};
+use super::queues::{self, Stop};
 use super::words::{self, Tone};
-use super::{Failure, Pages, Visitor, decisions, encode, movements, queues};
+use super::{Failure, Pages, Visitor, movements, orders, summary, webhooks};
 use crate::charges::{self, Charge};
 use crate::database::movements::{Kind, Movement, of_checkout};
 use crate::database::search::{self, LedgerEntry};
 use crate::database::stories::{self, Fact, Note};
-use crate::database::{Connection, DatabaseError, checkouts};
-use crate::pay_in::{Checkout, OrderStatus, RefundState, SessionState};
+use crate::database::{Connection, DatabaseError, checkouts, disputes};
+use crate::pay_in::{Checkout, OrderStatus, SessionState};
 use crate::shop_webhooks::events::{self, Delivery};
 use crate::time::Time;
 use axum::extract::{Path, State};
@@ -31,6 +31,7 @@ struct Story {
     charges: Vec<Charge>,
     deliveries: Vec<Delivery>,
     movements: Vec<Movement>,
+    is_disputed: bool,
 }
 
 fn load(connection: &mut Connection, id: &str) -> Result<Option<Story>, DatabaseError> {
@@ -50,35 +51,8 @@ fn load(connection: &mut Connection, id: &str) -> Result<Option<Story>, Database
             of_checkout(connection, Kind::Dispute, &id)?,
         ]
         .concat(),
+        is_disputed: disputes::is_disputed(connection, &id)?,
     }))
-}
-
-/// A CSS class and a one-sentence summary of the payment's status.
-fn summary(checkout: &Checkout) -> (&'static str, &'static str) {
-    let all = |status| checkout.orders.iter().all(|order| order.status == status);
-    if checkout.stopped.is_some() {
-        ("bad", "This payment is stopped, and needs a decision.")
-    } else if checkout.refused_release().is_some() {
-        ("bad", "Paid. A seller cannot receive the held money, which needs a decision.")
-    } else if all(OrderStatus::Success) && checkout.orders.iter().any(|order| !order.held_amount().is_zero())
-    {
-        ("good", "Paid. Some of the sellers' money is still held.")
-    } else if all(OrderStatus::Success) {
-        let is_returned = checkout.refunds.iter().any(|refund| refund.state == RefundState::Done);
-        if is_returned {
-            ("good", "Paid. The sellers have their money, and some of it went back to the buyer.")
-        } else {
-            ("good", "Paid. The sellers have their money.")
-        }
-    } else if checkout.accepted.is_some() && !checkout.is_decided() {
-        ("wait", "The buyer has paid, and the sellers are being credited.")
-    } else if checkout.accepted.is_some() {
-        ("wait", "The buyer has paid, and not every seller could get the money. That part goes back.")
-    } else if checkout.is_decided() {
-        ("muted", "Not paid. What the buyer pays later goes back.")
-    } else {
-        ("", "The buyer has not paid yet.")
-    }
 }
 
 fn word<T: PartialEq>(names: &[(T, &'static str)], value: &T) -> String {
@@ -180,29 +154,6 @@ pub(super) fn timeline(mut steps: Vec<Step>) -> Html {
     }
 }
 
-/// Renders the Resend and Give up forms for the dead-lettered item at `path`. `giving_up` explains the
-/// consequence of giving it up.
-pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> Html {
-    html! {
-        div.note.bad role="alert" {
-            p { (reason) }
-            form.act method="post" action={ (path) "/resend" } {
-                (visitor.token())
-                button.main { "Resend" }
-                span.muted { "continues, and asks the provider first" }
-            }
-            @if visitor.may(Role::Finance) && visitor.member.sellers.is_empty() {
-                form.act method="post" action={ (path) "/give-up" } {
-                    (visitor.token())
-                    label.wide { "Reason" input name="reason" required maxlength="500"; }
-                    button { "Give up" }
-                    span.muted { (giving_up) }
-                }
-            }
-        }
-    }
-}
-
 pub(super) async fn show(
     State(pages): State<Pages>,
     visitor: Visitor,
@@ -215,8 +166,8 @@ pub(super) async fn show(
     };
     let checkout = &story.checkout;
     let currency = checkout.currency;
-    let (class, sentence) = summary(checkout);
-    let is_whole = checkout.orders.iter().all(|order| visitor.member.sees(&order.seller));
+    let (class, sentence) = summary::of(checkout, &story.movements, &visitor.member);
+    let is_whole = queues::sees_all(&visitor.member, checkout);
     let row = |order: &crate::pay_in::Order| {
         vec![
             text(&order.id),
@@ -226,29 +177,31 @@ pub(super) async fn show(
                 (word(&OrderStatus::NAMES, &order.status))
                 @if !order.held_amount().is_zero() { ", " (money(order.held_amount(), currency)) " held" }
                 @if let Some(until) = order.held_until() { " until " (moment(until)) }
+                @for (account, amount) in order.redirections() {
+                    ", " (money(amount, currency)) " to " @if visitor.member.sees(account) { (account) } @else { "another account" }
+                }
             },
         ]
     };
-    let orders: Vec<_> =
+    let rows: Vec<_> =
         checkout.orders.iter().filter(|order| visitor.member.sees(&order.seller)).map(row).collect();
-    let path = format!("/payments/{}", encode(&checkout.id));
+    let can_give_up = checkout.stopped.is_some() && (checkout.is_decided() || !story.is_disputed);
     let content = html! {
         p class=(class) { (sentence) }
-        @if let Some(reason) = &checkout.stopped {
-            (actions(&visitor, &path, reason, "the buyer gets back what no seller has"))
-        } @else if let Some(reason) = checkout.refused_release().filter(|_| is_whole) {
-            div.note.bad role="alert" { p { (reason) } (queues::resend_form(&visitor, &path, &Html::default())) }
+        @if let Some(stop) = Stop::of_checkout(checkout, &visitor.member) {
+            (stop.render(&visitor, can_give_up.then_some("The buyer gets back what no seller has received.")))
         }
         @if is_whole {
             p {
                 (checkout.total().to_text(currency)) " " (currency)
-                " from " (buyer(&story.buyer)) ", through " (story.provider)
+                " from " (buyer(&story.buyer, checkout.visit.buyer_email.as_deref())) ", through " (story.provider)
             }
             @if let Some(failure) = &checkout.failure { p.note { "Why it failed: " (failure.reason) } }
         }
-        (table(&["Order", "Seller", "Amount", "State"], &orders))
-        @for order in &checkout.orders { (decisions::release_form(&visitor, &checkout.id, order)) }
+        (table(&["Order", "Seller", "Amount", "State"], &rows))
+        (orders::forms(&visitor, checkout, story.is_disputed))
         (movements::tables(&story.movements, &visitor.member))
+        (webhooks::section(&visitor, &story.deliveries))
         // The details show every seller's amounts, so the member must be allowed to see all of them.
         @if is_whole { (details(&story)) }
     };

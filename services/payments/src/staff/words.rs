@@ -18,6 +18,12 @@ fn plain(text: impl Into<String>) -> Words {
     (text.into(), Tone::Plain)
 }
 
+/// Turns an error message into a sentence.
+pub(super) fn sentence(message: &str) -> String {
+    let mut characters = message.chars();
+    characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).chain(['.']).collect()
+}
+
 /// Describes an entry of a payment's history in plain language.
 pub(super) fn note(Note { fact, text, .. }: &Note) -> Words {
     match fact {

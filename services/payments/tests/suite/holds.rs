@@ -232,3 +232,35 @@ fn money_that_the_policy_holds_for_a_closed_seller_pays_refunds_and_can_be_booke
         }
     });
 }
+
+#[test]
+fn a_redirected_release_is_not_paid_again_even_by_a_restored_database() {
+    with_restorable_databases(async |database: &str| {
+        let mut world = Embedded::start(database, 0, "", "").await;
+        sell(&world, "c", &["alice"], json!({"hold": true})).await;
+        world.set_status("alice", "frozen").await;
+        for id in ["first", "second"] {
+            release(&world, "c-alice", id, Some("10")).await;
+        }
+        let are_rejected = async || {
+            let order = world.get("/v1/payments/c-alice").await;
+            order["releases"].as_array().unwrap().iter().all(|release| release["failure_reason"].is_string())
+        };
+        world.hurry_until("both releases are rejected", are_rejected).await;
+        world.back_up_database().await;
+
+        // This settles the first release, and 4 of the second.
+        world
+            .output(&["release", "c-alice", "--amount", "14", "--to", "carol", "--by", "anna", "--why", "w"]);
+        comes_to(&world, "0", "86").await;
+        world.restore_database().await;
+        let (do_agree, report) = world.repair();
+        assert!(do_agree, "{report}");
+        world.set_status("alice", "open").await;
+        world.output(&["resend", "c"]);
+        comes_to(&world, "6", "80").await;
+        assert_eq!((world.money("carol", "EUR").await, world.listed_as_held()), (amount("14"), amount("80")));
+        assert_eq!(world.output(&["list", "--stopped"]), "");
+        assert!(world.output(&["compare"]).contains(" 0 differences"));
+    });
+}

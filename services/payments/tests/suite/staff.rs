@@ -1,7 +1,9 @@
 //! The pages for staff, webhooks to shops, and the comparison with the wallet: with the real processes.
 
 mod bookings;
+mod forms;
 mod money_out;
+mod orders;
 mod revocation;
 
 use crate::support::world::free_address;
@@ -237,12 +239,13 @@ impl World {
         answer
     }
 
-    /// Sends a form of a page, with the token that the page holds.
+    /// Sends these fields as a new form, with the token that the page holds.
     fn form(&self, session: &str, page: &str, path: &str, fields: &str) -> Answer {
         let page = self.page(session, page).body;
         let (_, rest) = page.split_once("name=\"token\" value=\"").unwrap();
         let token = rest.split('"').next().unwrap();
-        send(&self.staff, "POST", path, session, &format!("token={token}&{fields}")).unwrap()
+        let body = format!("token={token}&form_id={}&{fields}", rand::random::<u64>());
+        send(&self.staff, "POST", path, session, &body).unwrap()
     }
 }
 
@@ -423,9 +426,29 @@ fn a_shop_gets_signed_webhooks_until_it_takes_them_and_again_by_hand() {
     wait::found("the shop has it", || {
         world.page(&session, "/payments/c-1").body.contains("The shop shop took the webhook").then_some(())
     });
-    let fields = format!("event={first}&url=http%3A%2F%2F{}%2Fhook", address.replace(':', "%3A"));
-    assert_eq!(world.form(&session, "/webhooks", "/webhooks/resend", &fields).status, 303);
+    world.open_form(&session, "/payments/c-1", "Resend").carry_out();
     assert_eq!(read(&requests.recv_timeout(PATIENCE).unwrap()), (first, event));
+}
+
+#[test]
+fn a_webhook_is_listed_until_the_shop_has_taken_it() {
+    // It accepts connections and never answers, so no attempt has ended when the page is loaded.
+    let shop = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", shop.local_addr().unwrap());
+    let secret = format!("[shop_webhook_secrets]\nshop = [\"whsec_{}\"]", STANDARD.encode([7; 32]));
+    let world = World::start(
+        &format!("webhooks = [{{ caller = \"shop\", url = \"{url}\", loopback = true }}]"),
+        &secret,
+    );
+    world.open_account("alice");
+    world.buy("c-1", "alice", "12.50");
+    let session = world.session("sue");
+    world.wait_for_words(&session, "/payments/c-1", "is being sent to the shop");
+    for _ in 0..2 {
+        let page = world.page(&session, "/webhooks").body;
+        assert!(page.contains("payment_order.succeeded") && !page.contains("have taken all"), "{page}");
+        world.open_form(&session, "/webhooks", "Resend").carry_out();
+    }
 }
 
 #[test]

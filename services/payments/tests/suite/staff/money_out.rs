@@ -270,7 +270,7 @@ fn only_finance_assigns_a_dispute_and_writes_off_a_debt() {
             session,
             "/",
             "/debts/write-off",
-            "account=bob&currency=EUR&amount=1.00&reason=%3Cb%3Esmall",
+            "account=bob&currency=EUR&seen=0&amount=1.00&reason=%3Cb%3Esmall",
         )
     };
     for session in [&support, &restricted] {
@@ -280,13 +280,49 @@ fn only_finance_assigns_a_dispute_and_writes_off_a_debt() {
             [403; 3]
         );
     }
-    assert!(world.page(&finance, &dispute).body.contains("<option>o-alice</option>"));
+    assert!(world.page(&finance, &dispute).body.contains(">o-alice</option>"));
     assert!(world.page(&finance, "/debts").body.contains("Write off"));
-    assert_eq!([write_off(&finance).status, assign(&finance).status], [303; 2]);
+    assert_eq!(write_off(&finance).status, 303);
+    let page = world.wait_for_words(&finance, &dispute, "1.00 EUR</span> written off");
+    assert!(page.contains("EUR</span> owed"), "{page}");
+    let again = write_off(&finance);
+    assert!(again.status == 409 && again.body.contains("The amounts have changed"), "{again:?}");
+    assert_eq!(assign(&finance).status, 303);
     assert!(world.page(&finance, &dispute).body.contains("fred assigns it to the order o-alice: her parcel"));
     wait::until("the statement has the write-off", || {
         world.page(&finance, "/statement?account=bob").body.contains("written off by fred: &lt;b&gt;small")
     });
+}
+
+#[test]
+fn a_disputed_payment_says_where_its_money_is_and_offers_no_refund() {
+    let world = World::start(SETTINGS, "");
+    let (dispute, finance) = (trade(&world), world.session("fred"));
+    let shows = |words| {
+        let page = world.wait_for_words(&finance, "/payments/c-1", words);
+        assert!(!page.contains("have their money") && !page.contains(">Refund</button>"), "{page}");
+    };
+    shows("in an open dispute");
+    send(&world.sandbox, "POST", &format!("/disputes/{dispute}"), "", "result=lost").unwrap();
+    shows("A dispute was lost");
+}
+
+#[test]
+fn finance_gives_up_a_pay_out_that_waits_for_funds() {
+    let world = World::start("[pay_out]\nafter = \"0d\"", "");
+    world.open_account("alice");
+    world.buy("c-1", "alice", "100.00");
+    world.wait_for_balance("alice", "100.00");
+    // The provider's fee leaves its balance below the seller's.
+    let pay_out = json!({"pay_out_id": "p-1", "account": "alice", "amount": "100.00", "currency": "EUR", "destination": "ba_1"});
+    assert_eq!(world.shop("POST", "/v1/pay-outs", "", &pay_out.to_string()).status, 201);
+    let finance = world.session("fred");
+    assert!(world.wait_for_words(&finance, "/pay-outs/p-1", "give it up").contains("Give up"));
+    assert!(!world.page(&world.session("sue"), "/pay-outs/p-1").body.contains("Give up"));
+    world.open_form(&finance, "/pay-outs/p-1", "Give up").with(&[("reason", "in parts")]).carry_out();
+    world.wait_for_balance("alice", "100.00");
+    wait::until("it has failed", || world.shop("GET", "/v1/pay-outs/p-1", "", "").body.contains("FAILED"));
+    assert!(!world.page(&finance, "/pay-outs/p-1").body.contains("Give up"));
 }
 
 #[test]
@@ -299,10 +335,11 @@ fn finance_releases_held_money_once() {
     let shows = |session: &str, words: &str| world.page(session, "/payments/c-1").body.contains(words);
     wait::until("the money is held", || shows(&finance, "Release to the seller"));
     assert!(shows(&support, "still held") && !shows(&support, "Release to the seller"));
-    let fields = "order=o-1&release=staff%2F1&amount=40&reason=half+has+arrived";
-    for (session, status) in [(&support, 403), (&finance, 303), (&finance, 303)] {
-        assert_eq!(world.form(session, "/payments/c-1", "/payments/c-1/release", fields).status, status);
-    }
+    assert_eq!(world.form(&support, "/", "/payments/c-1/release", "order=o-1&reason=r").status, 403);
+    let release = world.open_form(&finance, "/payments/c-1", "Release to the seller");
+    let release = release.with(&[("amount", "40"), ("reason", "half has arrived")]);
+    release.carry_out();
+    release.carry_out();
     wait::until("the release is booked", || shows(&finance, "40.00 EUR from payments-held to alice"));
     assert!(shows(&finance, "half has arrived"));
     assert_eq!(world.shop("GET", "/v1/payments/o-1", "", "").json()["held_amount"], "60.00");

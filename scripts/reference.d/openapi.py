@@ -21,7 +21,7 @@ PORTS = itertools.count(7100)
 # The administration API has no tags, so its endpoints are grouped by the first part of their paths. Any other is a general one.
 ADMIN_SUBJECTS = {
     "Assets and instruments": ["assets", "instruments"],
-    "Contracts and their results": ["contracts"],
+    "Contracts and their results": ["contracts", "settlementPreview"],
     "Customers and members": ["accounts", "customers", "keys", "limits", "participants", "sessions"],
     "Money and holds": ["books", "debts", "holds", "movements", "trialBalance"],
     "Orders and trades": ["orders", "trades"],

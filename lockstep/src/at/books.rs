@@ -76,7 +76,7 @@ impl ShowArgs {
         let (zone, closed) = (zone_of(books)?, Some(books.closed_before).filter(|at| *at != Nanos(0)));
         match closed {
             _ if self.json => {
-                writeln!(out, "{:#}", json!({ "time_zone": zone.name(), "closed_before": closed.map(iso) }))?
+                writeln!(out, "{:#}", json!({ "time_zone": zone.name(), "closed_before": closed.map(iso) }))?;
             }
             Some(at) => writeln!(out, "closed before {}", zone.show(at))?,
             None => writeln!(out, "nothing is closed; days begin in {zone}")?,

@@ -134,7 +134,7 @@ impl Accounts {
         match (row.is_hold, amount < 0) {
             (true, true) => {
                 (balance.available, balance.withheld) =
-                    (balance.available + amount, balance.withheld - amount)
+                    (balance.available + amount, balance.withheld - amount);
             }
             (true, false) => balance.incoming += amount,
             (false, _) => balance.available += amount,

@@ -109,6 +109,8 @@ pub(super) struct Approval {
     summary: String,
     /// The symbols of the contracts that it would settle.
     settles: Vec<String>,
+    /// Whether the calling operator has the permission to approve or discard it.
+    permitted: bool,
     /// When the instruction expires, in Unix milliseconds.
     expire_time: u64,
     /// The file for `lockstep approve`, in Base64.
@@ -127,7 +129,7 @@ const fn command_of(instruction: &Instruction) -> Option<&AdminCommand> {
 }
 
 impl Approval {
-    fn of(admin: &Admin, instruction: &Instruction, signed: &SignedInstruction) -> Self {
+    fn of(admin: &Admin, caller: &Operator, instruction: &Instruction, signed: &SignedInstruction) -> Self {
         let settles = command_of(instruction)
             .map_or_else(Vec::new, |command| settled_symbols(&admin.app.state(), command));
         Self {
@@ -136,17 +138,18 @@ impl Approval {
             reason: instruction.why.to_string(),
             summary: admin.describe(instruction),
             settles,
+            permitted: caller.suffices_for(admin, &instruction.request).is_ok(),
             expire_time: millis(instruction.until),
             instruction: BASE64_STANDARD.encode(control::encode(signed).unwrap_or_default()),
         }
     }
 }
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Response {
+pub(super) async fn list(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
     let mut approvals: Vec<_> = admin
         .waiting(0..=u64::MAX)
         .iter()
-        .map(|(instruction, signed)| Approval::of(&admin, instruction, signed))
+        .map(|(instruction, signed)| Approval::of(&admin, &operator, instruction, signed))
         .collect();
     approvals.sort_by_key(|approval| approval.expire_time);
     json(&ApprovalList { approvals })
@@ -216,7 +219,7 @@ pub(super) async fn discard(
             return Ok(respond(&outcome));
         }
     }
-    Ok(json(&Approval::of(&admin, &found.0, &found.1)))
+    Ok(json(&Approval::of(&admin, &operator, &found.0, &found.1)))
 }
 
 /// An instruction that was signed elsewhere.

@@ -142,7 +142,7 @@ pub(super) fn executions_of(
     ];
     let mut fields = Fields::of_query(query)?;
     let (symbol, order) = (fields.text("symbol")?, fields.id("orderId")?.map(OrderId));
-    let period = fields.period(&*app)?;
+    let period = fields.period(app)?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let cursor = crate::api::read_cursor(&mut fields)?;
     fields.finish()?;
@@ -228,7 +228,7 @@ pub(crate) fn movements_of(
     ];
     let mut fields = Fields::of_query(query)?;
     let kind = fields.word("type", &TYPES)?;
-    let period = fields.period(&*app)?;
+    let period = fields.period(app)?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let cursor = crate::api::read_cursor(&mut fields)?;
     let has_all = includes_all(&mut fields)? || trader.is_none();

@@ -317,7 +317,7 @@ pub(crate) fn list_of(
     ];
     let mut fields = Fields::of_query(query)?;
     let filter = fields.word("status", &FILTERS)?.unwrap_or(OrderFilter::Open);
-    let period = fields.period(&*app)?;
+    let period = fields.period(app)?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let cursor = crate::api::read_cursor(&mut fields)?;
     let symbol = fields.text("symbol")?;

@@ -15,6 +15,8 @@ interface Approval {
   summary: string;
   /** The symbols of the contracts that it would settle. */
   settles: string[];
+  /** Whether the operator who is signed in may approve or discard it. */
+  permitted: boolean;
   expireTime: number;
 }
 
@@ -49,7 +51,8 @@ export async function approvals(own: string, needsTwo: string[]) {
   const rows = (await loadApprovals()).map((approval) => {
     const { operator, reason, summary, expireTime } = approval;
     const approve = operator === own ? undefined : button('Approve', () => void askToApprove(approval), summary);
-    return [summary, operator, reason, dateTime(expireTime), actions(approve, button('Discard', () => askToDiscard(approval), summary))];
+    const discard = button('Discard', () => askToDiscard(approval), summary);
+    return [summary, operator, reason, dateTime(expireTime), approval.permitted ? actions(approve, discard) : ''];
   });
   const rule = needsTwo.length > 0 ? `A second operator is needed for: ${needsTwo.join(', ')}.` : 'This cluster needs no second operator for anything.';
   return [panel('Approvals', [], table(['What', 'Operator', 'Reason', 'Expires', ''], rows, 'Nothing waits.'), note(rule))];

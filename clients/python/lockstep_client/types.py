@@ -782,6 +782,7 @@ class Order(TypedDict):
     timeInForce: TimeInForce  #: The time in force.
     trailingBasisPoints: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many hundredths of a percent.
     trailingTicks: NotRequired[int | None]  #: For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks.
+    triggered: NotRequired[bool]  #: True while a stop order that has triggered is still open, as in an auction. Absent for other orders.
 
 
 OrderFilter: TypeAlias = 'Literal["open", "closed", "all"]'

@@ -1037,6 +1037,8 @@ export interface Order {
   trailingBasisPoints?: number | null;
   /** For a stop order, instead of a stop price: the stop follows the best price at a distance of this many ticks. */
   trailingTicks?: number | null;
+  /** True while a stop order that has triggered is still open, as in an auction. Absent for other orders. */
+  triggered?: boolean;
 }
 
 /** Which orders are listed. */

@@ -10,9 +10,9 @@ const PHONE = { width: 390, height: 844 };
 
 /**
  * Presses a button whose request arrives four times: twice at once with both answers lost, again when the user reloads
- * the browser's error page, and again after the answer. Each must get the same answer.
+ * the browser's error page, and again after the answer. Each must get the same answer, or the same `compared` part of it.
  */
-async function pressRepeatedly(button: Locator) {
+async function pressRepeatedly(button: Locator, compared = (answer: string) => answer) {
   const page = button.page();
   const lost = Promise.withResolvers<{ repeat: () => Promise<string>; answers: string[] }>();
   await page.route('**', async (route) => {
@@ -35,7 +35,8 @@ async function pressRepeatedly(button: Locator) {
   await page.reload();
   await resent;
   expect(answers[0]).toMatch(/^303 /);
-  expect([answers[1], await repeat()]).toEqual([answers[0], answers[0]]);
+  const [first, ...others] = [...answers, await repeat()].map(compared);
+  expect(others).toEqual([first, first]);
 }
 
 async function checkBothSizes(page: Page, state: string) {
@@ -159,8 +160,11 @@ test('every form of the staff acts once', async ({ page, payments }) => {
   await expect.poll(() => balance('dora')).toBe('100.00');
 
   // A dispute, which leaves both sellers in debt.
-  const opened = await page.request.post(`${sandbox}/disputes/${disputed}`, { form: { result: 'open' }, headers: { accept: 'application/json' } });
-  const dispute = `/disputes/${(await opened.json()).id}`;
+  const openDispute = async (payment: string) => {
+    const opened = await page.request.post(`${sandbox}/disputes/${payment}`, { form: { result: 'open' }, headers: { accept: 'application/json' }, failOnStatusCode: true });
+    return `/disputes/${(await opened.json()).id}`;
+  };
+  const dispute = await openDispute(disputed);
   for (const seller of ['bob', 'dora']) await waitFor('/debts', seller);
   stop('dispute');
   await decide(dispute, 'Resend');
@@ -172,6 +176,24 @@ test('every form of the staff acts once', async ({ page, payments }) => {
   await waitFor(dispute, '4.00 EUR written off');
   await checkBothSizes(page, 'dispute');
   await decide(dispute, 'Assign to one order', why);
+
+  // Staff enter what was returned if the provider's transactions mix currencies. Those of the sandbox never do.
+  const mixed = await openDispute(await buy(page, payments, 'mixed', ['erik']));
+  await expect.poll(() => balance('erik')).toBe('0.00');
+  sql("INSERT INTO dispute_transaction (dispute_id, position, returned_fee) SELECT dispute_id, 1, '0.00' FROM dispute WHERE checkout_id = 'mixed'");
+  await fill(mixed, 'Give back');
+  await checkBothSizes(page, 'give-back');
+  await decide(mixed, 'Give back', { 'Returned amount': '60', ...why });
+  await expect.poll(() => balance('erik')).toBe('45.00');
+
+  // A dispute of another program's payment. The service would search for that payment for a day.
+  await page.request.post(`${sandbox}/dashboard/foreign-session`, { form: { amount: '5000' }, failOnStatusCode: true });
+  const undisputed = /action="\/disputes\/(pi_\w+)/.exec(await (await page.request.get(`${sandbox}/disputes`)).text())![1]!;
+  const foreign = await openDispute(undisputed);
+  await expect.poll(() => sql('SELECT 1 FROM dispute WHERE checkout_id IS NULL AND searches > 0')).toHaveLength(1);
+  sql("UPDATE dispute SET stopped = 'the payment is not known here', searches = 24, next_poll = NULL, due_at = NULL WHERE checkout_id IS NULL");
+  await decide(foreign, 'Give up', why);
+  expect(sql('SELECT 1 FROM dispute WHERE is_foreign')).toHaveLength(1);
 
   // Mismatches.
   const line = (number: number) => `txn_${number},2026-12-13 10:15:00,eur,7.00,0.00,7.00,charge,ch_foreign_${number}\n`;
@@ -201,7 +223,8 @@ test('every form of the staff acts once', async ({ page, payments }) => {
   await page.goto(staff);
   await checkBothSizes(page, 'payments');
   const cookies = await page.context().cookies();
-  await page.getByRole('button', { name: 'Log out' }).click();
+  // A repetition has no session any more, so its redirection to the login has a query.
+  await pressRepeatedly(page.getByRole('button', { name: 'Log out' }), (answer) => answer.split('?')[0]!);
   await page.getByRole('button', { name: 'Log in' }).waitFor();
   await page.context().addCookies(cookies);
   await page.goto(`${staff}/debts`);
@@ -237,10 +260,23 @@ test('every form of the sandbox acts once', async ({ page, payments: { sandbox }
   await send('/dashboard', 'Pay out', 1, '100');
   const account = await api('accounts', { type: 'express', 'capabilities[transfers][requested]': 'true' });
   await send('/dashboard', 'Activate', 0);
+  await send('/dashboard', 'Restrict', 0);
+  const link = await api('account_links', { account: account.id, type: 'account_onboarding', refresh_url: `${sandbox}/disputes`, return_url: `${sandbox}/dashboard` });
+  await page.goto(link.url);
+  await checkBothSizes(page, 'onboarding');
+  await pressRepeatedly(page.getByRole('button', { name: 'Complete onboarding' }));
+  await expect(page.getByRole('button', { name: 'Restrict' })).toHaveCount(1);
   await api('transfers', { amount: '1000', currency: 'eur', destination: account.id });
   await send('/dashboard', 'Reverse', 1, '100');
   await send('/disputes', 'Take the money back', 1);
   await send('/disputes', 'The seller wins', 1);
-  for (const name of ['Delete', 'Reject it', '500, not executed', 'Set']) await send('/dashboard', name, 0);
+  await send('/dashboard', 'Take a payment', 1);
+  await send('/dashboard', 'Keep it pending', 0);
+  await send('/dashboard', 'Refund', 1, '100');
+  await send('/dashboard', 'Succeed', 0);
+  await send('/dashboard', 'Take a payment', 1);
+  await send('/disputes', 'Take the money back', 1);
+  await send('/disputes', 'The buyer wins', 0);
+  for (const name of ['Save a card', 'Delete', 'Reject it', '500, not executed', '500, but executed', 'Set']) await send('/dashboard', name, 0);
   await send('/dashboard', 'Set', 0, undefined, 1);
 });

@@ -36,3 +36,21 @@ export async function submitRepeatedly(form: Locator, url: RegExp) {
   await expect.poll(state).toBe('done');
   await element.evaluate((form) => form.requestSubmit());
 }
+
+/** Submits a form whose request has no id: twice before its answer, which is lost, and once more afterwards. Only one request may leave. */
+export async function submitWithoutId(form: Locator, url: RegExp) {
+  const page = form.page();
+  const restore = await loseAnswers(page, url);
+  let writes = 0;
+  await page.route(url, (route) => {
+    if (route.request().method() !== 'GET') writes += 1;
+    return route.fallback();
+  });
+  await form.evaluate((form: HTMLFormElement) => [form.requestSubmit(), form.requestSubmit()]);
+  await expect(form).toContainText('The outcome is unknown');
+  await expect(form.getByRole('button')).toHaveText(['Close']);
+  await form.evaluate((form: HTMLFormElement) => form.requestSubmit());
+  await form.getByRole('button', { name: 'Close' }).click();
+  await restore();
+  expect(writes).toBe(1);
+}

@@ -89,5 +89,8 @@ test('both operators see who gets how much, and an amount is never guessed', asy
   await page.getByLabel('Search').fill(id);
   await expect(row(page, 'Trades of the day')).toHaveText([/BTC-USD/]);
   await instruct(page, `Bust trade ${id}`);
+  await signIn(page, `${address}/?again#approvals`, exchange.marketKey);
+  await expect(row(page, 'Approvals', /bust/)).toBeVisible();
+  await expect(row(page, 'Approvals').getByRole('button'), 'a bust also needs the permission `money`').toHaveCount(0);
   await approve(/bust/, ['0.5 BTC-USD at 50,000.00', 'Buyerada', 'Sellerbob']);
 });

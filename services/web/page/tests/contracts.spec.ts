@@ -140,7 +140,7 @@ test('a question is listed, traded from two accounts, closed with the button, se
 });
 
 test('contracts are searched and paged, and one with another cap has the ordinary form', async ({ page, exchange }) => {
-  const [token] = await customers(exchange, ['ada']);
+  const [token, seller, buyer] = await customers(exchange, ['ada', 'bob', 'eve']);
   const terms = { currency: 'USD', tick: '0.01', expiryTime: Date.parse(EXPIRY) };
   for (let day = 1; day <= 30; day += 1) await exchange.admin('contracts', { ...terms, symbol: `DAY-${day}`, description: `Rain on day ${day}?`, cap: '1' });
   await exchange.admin('contracts', { ...terms, symbol: 'SNOW', description: 'Centimetres of snow', cap: '50' });
@@ -151,6 +151,14 @@ test('contracts are searched and paged, and one with another cap has the ordinar
   await page.getByRole('button', { name: 'Next page' }).click();
   await expect(row(page, 'Contracts')).toHaveCount(6);
   await checkLook(page, 'contracts');
+  await exchange.admin('contracts/end', { symbol: 'DAY-29', expiryTime: Date.parse('2099-01-01T12:00') });
+  for (const [owner, side, price, quantity] of [[seller, 'sell', '0.5', '1'], [seller, 'sell', '0.51', '2'], [buyer, 'buy', '0.51', '3']] as const) {
+    await call(`${exchange.nodes[0].api}/v1/order`, owner!, { symbol: 'DAY-28', side, price, quantity });
+  }
+  for (const [order, first] of [['ending first', 'DAY-29'], ['most traded first', 'DAY-28']] as const) {
+    await page.getByRole('combobox', { name: 'Order' }).selectOption(order);
+    await expect(row(page, 'Contracts').first().getByRole('link')).toHaveText(first);
+  }
   await page.getByLabel('Search').pressSequentially('of SNOW');
   await expect(row(page, 'Contracts')).toHaveCount(1);
   await page.getByRole('link', { name: 'SNOW' }).click();
@@ -170,4 +178,11 @@ test('contracts are searched and paged, and one with another cap has the ordinar
   await page.reload();
   await expect(page.locator('#symbol')).toHaveText('SNOW');
   await expect(page.locator('#mine li').first()).toContainText(/Buy 10 No in DAY-30.*0\.40/);
+
+  // The average of 1 at 0.50 and 2 at 0.51 has endless decimals.
+  await page.goto(`${exchange.nodes[0].api}/?again#token=${buyer}`);
+  await page.getByRole('button', { name: 'History' }).click();
+  await expect(page.locator('#mine li')).toContainText(/limit0\.51filled/);
+  await go(page, 'Account');
+  await expect(row(page, 'Positions', 'DAY-28').locator('td').nth(3)).toHaveText('0.51');
 });

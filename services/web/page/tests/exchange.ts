@@ -1,4 +1,4 @@
-// An exchange without assets, instruments or customers: two web nodes, three operators with keys, and the payment service with its sandbox.
+// An exchange without assets, instruments or customers: two web nodes, four operators with keys, and the payment service with its sandbox.
 
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
@@ -17,6 +17,8 @@ export interface Exchange {
   keys: [string, string];
   /** The key of `operator-3`, who may only sign customers up. */
   signupKey: string;
+  /** The key of `operator-4`, who has only the permission `market`. */
+  marketKey: string;
   /** Sends a request of the first operator: a POST if it has a body. The second operator approves it if that is needed. */
   admin: (path: string, body?: object) => Promise<any>;
   /** Starts the payment service and the sandbox, and returns the address of the sandbox. */
@@ -46,6 +48,8 @@ async function freeAddresses(count: number): Promise<string[]> {
   return addresses;
 }
 
+const ALL_PERMISSIONS = ['market', 'money', 'members', 'nodes'];
+
 const newToken = () => randomBytes(16).toString('hex');
 
 export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape: 'development' | 'three-hosts' }>({
@@ -66,8 +70,8 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
 
     run('init', '--wallet', '--shape', shape);
     const [address, api, admin, payments, sandbox] = await freeAddresses(5);
-    const operators = ['operator-1', 'operator-2', 'operator-3'].map((name) => {
-      const may = name === 'operator-3' ? ['signup'] : ['market', 'money', 'members', 'nodes'];
+    const operators = [ALL_PERMISSIONS, ALL_PERMISSIONS, ['signup'], ['market']].map((may, at) => {
+      const name = `operator-${at + 1}`;
       const key = /^key = .*$/m.exec(run('operator', name, '--key', `${name}.key`))?.[0];
       return { entry: `[[operator]]\nname = "${name}"\n${key}\nmay = ${JSON.stringify(may)}`, key: read(`${name}.key`).trim().split('\n').at(-1)! };
     });
@@ -101,7 +105,7 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
     );
     const ofInit = (key: string) => `http://${new RegExp(`^${key} = "(.+?)"`, 'm').exec(nodesOfInit)?.[1]}`;
     const nodes: Exchange['nodes'] = [{ api: ofInit('api'), admin: ofInit('admin') }, { api: `http://${api}`, admin: `http://${admin}` }];
-    const [first, second, signupKey] = operators.map(({ key }) => key) as [string, string, string];
+    const [first, second, signupKey, marketKey] = operators.map(({ key }) => key) as [string, string, string, string];
     const keys: Exchange['keys'] = [first, second];
 
     try {
@@ -136,7 +140,7 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
         for (const server of [sandbox, payments]) await expect(() => fetch(`http://${server}/`)).toPass({ timeout: 60_000 });
         return `http://${sandbox}`;
       };
-      await use({ nodes, keys, signupKey, admin, startPayments });
+      await use({ nodes, keys, signupKey, marketKey, admin, startPayments });
     } finally {
       for (const [child, ended] of running) {
         child.kill('SIGINT');

@@ -24,7 +24,7 @@ function row({ time, operator, approver, reason, kind, command, outcome, summary
     dateTime(time),
     approver ? `${operator}, approved by ${approver}` : operator || '–',
     reason || '–',
-    kind ? make('a', { href: `#audit?${sameKind}` }, kind) : '–',
+    kind ? make('a', { class: 'unbroken', href: `#audit?${sameKind}` }, kind) : '–',
     lines(command && command !== summary ? [command, `Result: ${summary}`] : [summary]),
     badge(outcome, outcome === 'done' ? 'good' : 'bad'),
   ];

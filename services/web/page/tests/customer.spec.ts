@@ -2,7 +2,7 @@
 
 import type { Page } from '@playwright/test';
 import { call, checkLook, complete, expect, fill, go, instruct, row, signIn, submit, test } from './exchange';
-import { submitRepeatedly } from './repeating';
+import { submitRepeatedly, submitWithoutId } from './repeating';
 
 async function trade(page: Page, symbol: string, side: 'Buy' | 'Sell', enterQuantity: () => Promise<void>) {
   await go(page, 'Markets');
@@ -47,7 +47,15 @@ test('a customer deposits, buys BTC for USD, loses its web node, sells for EUR a
   const customer = await context.newPage();
   await customer.goto(`${lost.api}/#account`);
   await complete(customer, 'Sign in', { token });
-  await submit(customer, 'Deposit', { amount: '1000', currency: 'USD' });
+  // A browser stays on its page after a 204, so the form can be submitted once more after its answer.
+  const isElsewhere = ({ origin }: URL) => origin !== lost.api;
+  await customer.route(isElsewhere, (route) => route.fulfill({ status: 204 }));
+  const leaving = customer.waitForResponse((response) => isElsewhere(new URL(response.url())));
+  await submitRepeatedly((await fill(customer, 'Deposit', { amount: '1000', currency: 'USD' })).locator('form'), /funding\/deposits$/);
+  await leaving;
+  await customer.unroute(isElsewhere);
+  await expect(row(customer, 'Deposits and withdrawals')).toHaveCount(1);
+  await customer.getByRole('link', { name: 'Pay', exact: true }).click();
   await customer.getByRole('button', { name: 'Pay', exact: true }).click();
   await expect(row(customer, 'Deposits and withdrawals', '1,000.00 USD')).toContainText('paid');
   await expect(row(customer, 'Portfolio', /^USD/)).toContainText('1,000.00');
@@ -68,8 +76,10 @@ test('a customer deposits, buys BTC for USD, loses its web node, sells for EUR a
 
   await go(customer, 'Account');
   await expect(row(customer, 'Portfolio', /^EUR/)).toContainText('449.10');
+  await submitWithoutId((await fill(customer, 'Set up withdrawals')).locator('form'), /funding\/onboarding$/);
   await submit(customer, 'Set up withdrawals');
   await customer.getByRole('button', { name: 'Complete onboarding' }).click();
+  expect((await (await fetch(`${sandbox}/dashboard`)).text()).match(/action="\/dashboard\/accounts\//g), 'accounts at the provider').toHaveLength(1);
   await submitRepeatedly((await fill(customer, 'Withdraw', { amount: '449.10', currency: 'EUR' })).locator('form'), /funding\/withdrawals$/);
   await expect(row(customer, 'Deposits and withdrawals', '449.10 EUR')).toContainText('paid');
   await expect(row(customer, 'Portfolio', '449.10')).toHaveCount(0);

@@ -49,6 +49,10 @@ fn run_in(directory: &tempfile::TempDir, script: &str) -> String {
     for folder in ["docs", "examples"].into_iter().filter(|name| !directory.path().join(name).exists()) {
         std::os::unix::fs::symlink(repository().join(folder), directory.path().join(folder)).unwrap();
     }
+    // A page may start the cluster twice, and the first start's output must not count for the second.
+    for log in ["up.log", "shell.log"] {
+        std::fs::write(directory.path().join(log), "").unwrap();
+    }
     let mut up = Command::new(support::lockstep());
     let mut cluster = Process::start(up.arg("up").current_dir(directory), &directory.path().join("up.log"));
     wait::until("the cluster is up", || read("up.log").contains("lockstep load"));

@@ -70,6 +70,7 @@ impl ValueDateTracker {
             EventData::MoneySent(body) => (body.debit, body.id),
             EventData::MoneyTransferred(_) => return date,
             EventData::HoldResolved(body) => {
+                // The attachment is absent while nothing is closed, and a bound of 0 changes no date.
                 let ClosedBefore { at } = attached.value().unwrap_or_default();
                 return self.holds.remove(&(body.debit, custodian, body.hold)).map(|date| date.max(at));
             }

@@ -36,8 +36,9 @@ pub(crate) fn find(
     stories::answer_of(connection, member, &key.text())
 }
 
-/// Creates the record, or returns the one that exists. If a concurrent transaction has created it, this waits until
-/// that transaction ends, so a double click gets the outcome of the first click.
+/// Reserves a form's or a logout's idempotency key. Returns `None` if the key is new, and otherwise the stored outcome
+/// of its first use. If a concurrent transaction has reserved the key, this waits until that transaction ends, so a
+/// double click gets the outcome of the first click.
 pub(crate) fn claim(
     connection: &mut Connection,
     member: &str,

@@ -1,7 +1,8 @@
 //! Sends held money to another account, after the wallet has rejected its release to the seller.
 //!
-//! A rejected release is still owed. Redirecting therefore gives that same release a new recipient. A second release
-//! beside it would leave the first one to be resent, and the money would leave the hold twice. The transfer keeps the
+//! A release is the transfer that pays an order's held money to its seller. If the wallet rejects one, staff can still
+//! resend it. Redirecting therefore changes the recipient of that release instead of adding another. Otherwise staff
+//! could redirect the money and then resend the original too, paying it twice. The transfer's id still derives from the
 //! release's name, so a restored database learns from the wallet that the release is settled.
 
 use super::{Checkout, Hold, Order, ReleaseError};

@@ -80,7 +80,8 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
     Ok(steps)
 }
 
-/// What the page shows beside the movement itself. Each field is filled for one kind of movement.
+/// Further data for the page of a pay-out, a refund or a dispute. Each field applies to only one of those three, and
+/// is empty for the others.
 #[derive(Default)]
 struct Details {
     pay_out: Option<PayOut>,
@@ -142,8 +143,8 @@ fn actions(visitor: &Visitor, movement: &Movement, details: &Details) -> Html {
     }
 }
 
-/// The state of an account's share of a dispute. A share is stored as settled once its shortfall is booked as a debt,
-/// which the account may still owe.
+/// Describes whether an account has paid its part of a disputed payment. The stored status alone would mislead: it
+/// becomes "settled" as soon as missing money is booked as a debt, which the account may still owe.
 fn share_state(share: &Share, dispute: &Movement, debtors: &[Debtor]) -> Html {
     let debtor = debtors.iter().find(|debtor| debtor.account == share.account);
     let shortfall = debtor.and_then(|debtor| debtor.shortfalls.of(&dispute.id));

@@ -40,6 +40,7 @@ use handover::Handover;
 use node::status::{StatusReport, traffic_of};
 use node::{ControlGroup, Duty, StatusPublisher, StreamPosition};
 pub use standby::check_snapshot;
+use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 use wire::command::{
     AdoptedHistory, CommitStart, EpochOpen, EpochStart, Presence, RulesVersion, Snapshot, Tick,
@@ -96,6 +97,9 @@ struct LeaderState {
     quarantined: Vec<Position>,
     /// The number of the last operator command that was sequenced or skipped.
     last_operator_command: u64,
+    /// Operator commands from [`Message::LaterOperatorCommands`] by their numbers, while they wait for their predecessor
+    /// or for capacity.
+    later_operator_commands: BTreeMap<u64, OperatorCommand>,
     /// The active rules.
     rules: Rules,
 }
@@ -253,6 +257,13 @@ impl<T: Transport> SequencerNode<T> {
                 // The quarantine list is append-only, so a shorter list is stale.
                 Message::Quarantined(list) if list.len() > self.quarantined.len() => self.quarantined = list,
                 Message::OperatorCommands(list) => self.operator_commands = list,
+                Message::LaterOperatorCommands(list) => {
+                    if let SequencerState::Leader(leader) = &mut self.state {
+                        leader
+                            .later_operator_commands
+                            .extend(list.into_iter().map(|command| (command.number, command)));
+                    }
+                }
                 Message::TakeSnapshot => {
                     if let SequencerState::Leader(leader) = &mut self.state {
                         leader.snapshots.request();
@@ -474,6 +485,7 @@ impl<T: Transport> SequencerNode<T> {
             is_open_stamped,
             quarantined,
             last_operator_command,
+            later_operator_commands: BTreeMap::new(),
             rules,
         };
         self.state = SequencerState::Leader(Box::new(leader));
@@ -655,13 +667,13 @@ impl<T: Transport> SequencerNode<T> {
 
     /// Sequences pending operator commands, using their numbers to skip any that the log already contains.
     ///
-    /// They are exempt from the limit on uncommitted commands, so that a halt or a kill switch never waits for
-    /// members' traffic. The supervisors bound the excess: they accept only as many uncommitted commands as fit
-    /// in one datagram.
+    /// The first datagram of them is exempt from the limit on uncommitted commands, so that a halt or a kill switch
+    /// never waits for members' traffic. That datagram also bounds the excess. Later commands need capacity, but get it
+    /// before the gateways do.
     fn stamp_operator_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        let operator_commands = std::mem::take(&mut self.operator_commands);
+        let mut first = std::mem::take(&mut self.operator_commands).into_iter();
         let mut work = 0;
-        for command in &operator_commands {
+        while let Some(command) = &first.next().or_else(|| self.next_later_operator_command()) {
             // Dropping the rest of the list is safe, because the supervisors resend each command until it
             // commits.
             let SequencerState::Leader(leader) = &mut self.state else { break };
@@ -710,6 +722,16 @@ impl<T: Transport> SequencerNode<T> {
             work += 1;
         }
         Ok(work)
+    }
+
+    /// Takes the operator command that directly follows the last sequenced one, if it has arrived and there is capacity.
+    fn next_later_operator_command(&mut self) -> Option<OperatorCommand> {
+        let capacity = self.capacity();
+        let SequencerState::Leader(leader) = &mut self.state else { return None };
+        let next = leader.last_operator_command + 1;
+        // The supervisors repeat commands until they commit, so some are already sequenced.
+        leader.later_operator_commands.retain(|number, _| *number >= next);
+        if capacity == 0 { None } else { leader.later_operator_commands.remove(&next) }
     }
 
     /// Records in the log that a gateway has gone silent or come back. Cancel-on-disconnect for its clients

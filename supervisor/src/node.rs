@@ -184,16 +184,22 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         }
     }
 
-    /// Repeats the active rules, and allows reservations once every supervisor has shown that it can read them.
+    /// Repeats the active rules, and allows their records once every supervisor has shown that it can read them.
     /// Those rules also rule out a rollback to a release that cannot.
     fn confirm_rules(&mut self) {
         let Some(&rules) = self.active_rules.values().max() else { return };
         self.ports.control.send(Message::ActiveRules(rules));
         self.active_rules.insert(self.own, rules);
         let supervisors = self.ports.log.voters();
-        let reads = |node| self.active_rules.get(node).is_some_and(|rules| rules.reserves_epochs());
-        if !supervisors.is_empty() && supervisors.iter().all(reads) {
+        // A supervisor that has confirmed nothing is `None`, which is the minimum.
+        let Some(Some(confirmed)) = supervisors.iter().map(|node| self.active_rules.get(node)).min() else {
+            return;
+        };
+        if confirmed.reserves_epochs() {
             self.core.set_may_reserve(true);
+        }
+        if confirmed.pipelines_instructions() {
+            self.core.allow_pipelining();
         }
     }
 
@@ -265,7 +271,10 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         while self.ports.log.may_propose()
             && let Some(record) = self.core.poll_proposal(now)
         {
-            tracing::info!(?record, "proposing");
+            // An instruction is logged when it is applied.
+            if record.instructions().is_empty() {
+                tracing::info!(?record, "proposing");
+            }
             self.ports.log.propose(record);
             work += 1;
         }
@@ -524,7 +533,13 @@ fn log_decision(record: &ControlRecord, core: &Supervisor, schema: &dyn cluster:
         ControlRecord::Quarantine(Quarantine { position, by, why }) => {
             tracing::warn!(%position, %by, %why, "quarantined: no engine executes this command");
         }
-        ControlRecord::Instruction(instruction) => log_instruction(instruction, core, schema),
+        ControlRecord::Instruction(_) | ControlRecord::Instructions(_) => {
+            let is_accepted =
+                |given: &&AcceptedInstruction| core.control().operators().accepted(given.id).is_some();
+            for instruction in record.instructions().iter().filter(is_accepted) {
+                log_instruction(instruction, core, schema);
+            }
+        }
         ControlRecord::Dispute { number, dispute: Dispute { at, between: [one, other] } } => {
             tracing::warn!(
                 dispute = number, %at, one = %one.engine, other = %other.engine,

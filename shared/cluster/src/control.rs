@@ -5,6 +5,9 @@ use serde::{Serialize, de::DeserializeOwned};
 /// The maximum size of a control message in bytes. It fits in a datagram.
 pub const MAX_CONTROL_LEN: usize = 1_400;
 
+/// The maximum size of a record of the control log in bytes.
+pub const MAX_RECORD_LEN: usize = 13_000;
+
 /// The version of the encoding. Nodes reject messages of other versions and log that version. Nodes of
 /// different releases work in one cluster, so existing messages must not change; new ones are added at the
 /// end of [`crate::Message`]. A test compares them with those of the first release.
@@ -99,7 +102,7 @@ mod tests {
     const ADDED_VARIANTS: [(&str, u32); 4] =
         [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13), ("OperatorPermission", 5)];
     /// The checksum of the encodings of all messages.
-    const CURRENT: u32 = 735_502_720;
+    const CURRENT: u32 = 1_017_118_786;
 
     /// All types in the messages between nodes.
     fn types() -> Registry {

@@ -135,6 +135,21 @@ pub enum ControlRecord {
         /// Identifies the sequencer's process.
         nonce: u64,
     },
+    /// Accepts several operators' instructions, in this order. Raft syncs each record to disk by itself, so a record
+    /// for each instruction would limit their rate. Since rules version 11.
+    Instructions(Vec<AcceptedInstruction>),
+}
+
+impl ControlRecord {
+    /// The instructions that this record accepts.
+    #[must_use]
+    pub fn instructions(&self) -> &[AcceptedInstruction] {
+        match self {
+            Self::Instruction(instruction) => std::slice::from_ref(instruction),
+            Self::Instructions(instructions) => instructions,
+            _ => &[],
+        }
+    }
 }
 
 /// Why the leader or hot engine changes.
@@ -247,7 +262,10 @@ impl ControlState {
                 self.set_standbys(*term, *engine, *successor, *snapshot_writer)
             }
             ControlRecord::Quarantine(quarantine) => self.quarantine(*quarantine),
-            ControlRecord::Instruction(instruction) => self.operators.accept(instruction),
+            ControlRecord::Instruction(_) | ControlRecord::Instructions(_) => {
+                record.instructions().iter().filter(|instruction| self.operators.accept(instruction)).count()
+                    > 0
+            }
             ControlRecord::Dispute { number, dispute } => self.open_dispute(*number, *dispute),
             ControlRecord::Settle { number, wrong } => self.settle_dispute(*number, wrong),
         }

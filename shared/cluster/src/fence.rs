@@ -52,6 +52,7 @@ impl AnnouncedEpochs {
             Message::Granted(_)
             | Message::Reserved(_)
             | Message::OperatorCommands(_)
+            | Message::LaterOperatorCommands(_)
             | Message::Drained { .. }
             | Message::Quarantined(_)
             | Message::Disputes(_) => announced == self.highest,
@@ -97,6 +98,7 @@ mod tests {
         let hot = HotEngine { term: Term(90), engine, token: 1, successor: None, snapshot_writer: None };
         let decisions = [
             Message::OperatorCommands(Vec::new()),
+            Message::LaterOperatorCommands(Vec::new()),
             Message::Drained { moves: 90, nodes: Vec::new() },
             Message::Quarantined(Vec::new()),
             Message::Disputes(crate::Disputes::default()),

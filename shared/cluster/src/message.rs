@@ -130,6 +130,9 @@ pub enum Message {
     /// From a supervisor on whose host an operator has ordered the cluster to be founded: the leading supervisor
     /// may begin a log with empty loggers. Repeated until the log has begun.
     Founding,
+    /// From the leading supervisor: operator commands that follow those of [`Message::OperatorCommands`], in order.
+    /// Their predecessors may be uncommitted, so the leader must not sequence them across a gap. Since rules version 11.
+    LaterOperatorCommands(Vec<OperatorCommand>),
 }
 
 /// The state of a node in its heartbeat.

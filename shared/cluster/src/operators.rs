@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
-/// The maximum size of all uncommitted commands in bytes: they must fit in one datagram.
-const MAX_UNCOMMITTED_BYTES: usize = 1_000;
+/// The bytes of commands that one datagram to the sequencer holds, and so the maximum size of a command.
+pub(crate) const DATAGRAM_BYTES: usize = 1_000;
 /// The bytes budgeted for each command in the datagram, in addition to its body.
 const COMMAND_OVERHEAD: usize = 16;
 /// The minimum number of recent commands to retain, even after they commit. If an operator accepts data loss,
 /// the log may lose them, and they must be resent.
-const MIN_KEPT: usize = 256;
+const MIN_KEPT: usize = 4_096;
 
 /// The control log record for an accepted instruction. As with every record, duplicate and stale proposals
 /// are harmless.
@@ -78,7 +78,7 @@ pub struct OperatorState {
 
 impl OperatorState {
     /// Applies an instruction. Returns false if it has expired or is a duplicate, or if its command has an
-    /// unexpected number or exceeds the capacity for uncommitted commands.
+    /// unexpected number.
     pub fn accept(&mut self, accepted: &AcceptedInstruction) -> bool {
         let AcceptedInstruction { id, until, at, effect, .. } = accepted;
         self.now = self.now.max(*at);
@@ -87,7 +87,7 @@ impl OperatorState {
         }
         let number = match effect {
             InstructionEffect::Command { command, done } => {
-                if command.number != self.next_command(*done) || !self.has_room([&command.command], *done) {
+                if command.number != self.next_command(*done) {
                     return false;
                 }
                 self.commands.push_back(command.clone());
@@ -127,15 +127,6 @@ impl OperatorState {
         }
     }
 
-    /// Whether the `added` commands fit in one datagram together with the uncommitted commands, which are those
-    /// numbered above `done`.
-    #[must_use]
-    pub fn has_room<'a>(&'a self, added: impl IntoIterator<Item = &'a AdminCommand>, done: u64) -> bool {
-        let waiting =
-            self.commands.iter().filter(|command| command.number > done).map(|command| &command.command);
-        waiting.chain(added).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
-    }
-
     /// Clears a pending promotion of `node`, once the node has taken the lead or been drained.
     pub(crate) fn clear_promotion(&mut self, node: NodeId) {
         self.promoted = self.promoted.filter(|(promoted, _)| *promoted != node);
@@ -167,14 +158,9 @@ impl OperatorState {
         self.last_command
     }
 
-    /// The first commands after number `done`, in order, as many as fit in one datagram.
+    /// The commands after number `done`, in order.
     pub fn uncommitted(&self, done: u64) -> impl Iterator<Item = &OperatorCommand> {
-        let mut capacity = MAX_UNCOMMITTED_BYTES;
-        self.commands.iter().filter(move |command| command.number > done).take_while(move |command| {
-            let fits = command_len(&command.command) <= capacity;
-            capacity = capacity.saturating_sub(command_len(&command.command));
-            fits
-        })
+        self.commands.range(self.commands.partition_point(|command| command.number <= done)..)
     }
 
     /// The drained nodes; `None` if no operator has ever promoted, drained, removed or returned a node.
@@ -209,8 +195,8 @@ impl OperatorState {
     }
 }
 
-/// The size of a command in the datagram.
-fn command_len(command: &AdminCommand) -> usize {
+/// The size of a command in a datagram.
+pub(crate) fn command_len(command: &AdminCommand) -> usize {
     command.body.len() + COMMAND_OVERHEAD
 }
 
@@ -257,13 +243,12 @@ mod tests {
         for number in 1..=15 {
             assert!(state.accept(&accepted(number, 100, 1, command(number, 0))));
         }
-        assert!(!state.accept(&accepted(16, 100, 1, command(16, 0))), "one datagram is full");
         assert!(state.accept(&accepted(16, 100, 1, command(16, 3))));
         let numbers: Vec<_> = state.uncommitted(5).map(|command| command.number).collect();
         assert_eq!(numbers, (6..=16).collect::<Vec<_>>());
-        // Commands that the log has lost are resent, one datagram's worth at a time.
+        // Commands that the log has lost are resent.
         let numbers: Vec<_> = state.uncommitted(0).map(|command| command.number).collect();
-        assert_eq!(numbers, (1..=15).collect::<Vec<_>>());
+        assert_eq!(numbers, (1..=16).collect::<Vec<_>>());
     }
 
     #[test]

@@ -334,6 +334,10 @@ impl Supervisor {
                 ControlRecord::HotEngine { .. } => self.hot_engine_since = now,
                 ControlRecord::Dispute { .. } | ControlRecord::Settle { .. } => self.disputes.reset(now),
                 ControlRecord::Instruction(_) => self.handle_accepted_instruction(now),
+                ControlRecord::Instructions(_) => {
+                    self.handle_accepted_instruction(now);
+                    self.allow_pipelining();
+                }
                 _ => {}
             }
             self.announce_at = now;
@@ -406,10 +410,6 @@ impl Supervisor {
         self.overtaken_since = overtaken.then(|| self.overtaken_since.unwrap_or(now));
         self.lagging_since = self.lagging_since(now);
         self.engine_ready_since = self.engine_ready_since(now);
-        if let Some(record) = self.instructions.to_propose.pop_front() {
-            self.proposed = Some((record.clone(), now));
-            return Some(record);
-        }
         if let Some((_, since)) = &self.proposed
             && now.since(*since) < self.timeouts.propose_again
         {
@@ -459,7 +459,8 @@ impl Supervisor {
             self.announcements.extend(self.quarantine_announcement());
             self.announcements.extend(self.dispute_announcement());
             self.announcements.extend(self.quarantine_rejection(now).filter(|_| self.polled_at == now));
-            self.announcements.extend(self.operator_announcements(now, self.polled_at == now));
+            let for_operators = self.operator_announcements(now, self.polled_at == now);
+            self.announcements.extend(for_operators);
             for (node, LastHeartbeat { heartbeat, .. }) in &self.heartbeats {
                 let issued = self.control.issued_incarnation(*node);
                 let news = issued.filter(|issued| {

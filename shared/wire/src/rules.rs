@@ -56,4 +56,7 @@ behaviours! {
     packs_fragments since 11;
     /// The seal of a new segment hashes its packed records, and not the unpacked messages.
     seals_packed_records since 11;
+    /// The supervisors accept several operators' commands with one record, which earlier releases cannot read, and
+    /// without waiting for the commit of the previous datagram's.
+    pipelines_instructions since 11;
 }

@@ -7,7 +7,7 @@ use super::lineage::{Lineage, PeerLog};
 use super::rejoin::RaftState;
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Types;
-use cluster::control::{MAX_CONTROL_LEN, decode_within, encode_within};
+use cluster::control::{MAX_RECORD_LEN, decode_within, encode_within};
 use openraft::error::{InstallSnapshotError, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -32,9 +32,9 @@ pub(super) const CHUNK_LEN: usize = 1 << 20;
 /// The version of the protocol. Supervisors with another version are refused.
 pub(super) const PROTOCOL: u16 = 1;
 
-// The largest request fits in a frame: each record has at most `MAX_CONTROL_LEN` bytes and 64 bytes of
+// The largest request fits in a frame: each record has at most `MAX_RECORD_LEN` bytes and 64 bytes of
 // overhead.
-const _: () = assert!(MAX_ENTRIES as usize * (MAX_CONTROL_LEN + 64) + 4_096 < MAX_FRAME_LEN);
+const _: () = assert!(MAX_ENTRIES as usize * (MAX_RECORD_LEN + 64) + 4_096 < MAX_FRAME_LEN);
 const _: () = assert!(CHUNK_LEN * 2 < MAX_FRAME_LEN);
 const _: () = assert!(CHUNK_LEN < MAX_SNAPSHOT_LEN);
 

@@ -9,7 +9,7 @@ use super::rejoin::{self, Stage};
 use super::runtime::{OpenedLog, QUEUE_LEN, STOP_LIMIT, ThreadPorts, run};
 use super::types::{LogId, Payload};
 use cluster::Hearing;
-use cluster::control::encode;
+use cluster::control::{MAX_RECORD_LEN, encode_within};
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
@@ -33,8 +33,8 @@ pub(super) struct Applied<R> {
     pub(super) record: R,
 }
 
-/// The control log of one supervisor. `R` is the record: a control message, so at most
-/// [`MAX_CONTROL_LEN`](cluster::control::MAX_CONTROL_LEN) bytes.
+/// The control log of one supervisor. `R` is the record, of at most
+/// [`MAX_RECORD_LEN`](cluster::control::MAX_RECORD_LEN) bytes.
 pub struct RaftLog<R> {
     node: NodeId,
     applied: mpsc::Receiver<Applied<R>>,
@@ -127,7 +127,7 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
     /// without notice.
     #[expect(clippy::needless_pass_by_value, reason = "a caller must not use the record after proposing it")]
     pub fn propose(&self, record: R) {
-        let bytes = match encode(&record) {
+        let bytes = match encode_within::<MAX_RECORD_LEN, _>(&record) {
             Ok(bytes) => bytes,
             Err(error) => {
                 tracing::error!("a record of the control log cannot be written: {error}");

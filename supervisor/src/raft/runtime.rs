@@ -12,7 +12,7 @@ use super::state_machine::StateMachine;
 use super::store::LogStore;
 use super::types::{LogId, Payload, Raft};
 use super::{agreement, membership};
-use cluster::control::decode;
+use cluster::control::{MAX_RECORD_LEN, decode_within};
 use redb::ReadableTable;
 use serde::de::DeserializeOwned;
 use std::sync::atomic::AtomicU64;
@@ -157,7 +157,7 @@ async fn deliver_applied<R: DeserializeOwned>(
         };
         let delivered = !batch.rows.is_empty();
         for (index, bytes) in batch.rows {
-            let record = match decode(&bytes) {
+            let record = match decode_within::<MAX_RECORD_LEN, _>(&bytes) {
                 Ok(record) => record,
                 Err(error) => {
                     let error = RaftLogError::Record { index, reason: error.to_string() };

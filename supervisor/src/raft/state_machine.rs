@@ -10,8 +10,9 @@ use redb::ReadableTable;
 use std::io::Cursor;
 use tokio::sync::watch;
 
-/// The maximum size of a snapshot in bytes, enough for millions of records.
-pub(super) const MAX_SNAPSHOT_LEN: usize = 256 << 20;
+/// The maximum size of a snapshot in bytes. It holds every instruction that operators have ever given, at about 400
+/// bytes each, so this is enough for ten million.
+pub(super) const MAX_SNAPSHOT_LEN: usize = 4 << 30;
 
 /// An applied record in a snapshot: its index and its bytes.
 type AppliedRow = (u64, Vec<u8>);

@@ -197,7 +197,7 @@ fn a_proposal_on_a_follower_is_dropped_and_counted() {
 fn a_record_that_is_too_long_is_dropped_and_counted() {
     let mut cluster = Cluster::started(1);
     let leader = cluster.leader();
-    cluster.members[leader].log().propose("x".repeat(cluster::control::MAX_CONTROL_LEN));
+    cluster.members[leader].log().propose("x".repeat(cluster::control::MAX_RECORD_LEN));
     assert_eq!(cluster.members[leader].log().dropped_proposals(), 1);
     cluster.commit("short");
     assert_eq!(cluster.members[leader].texts(), ["short"]);

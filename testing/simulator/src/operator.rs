@@ -47,8 +47,6 @@ pub(crate) struct Operator {
     closed_seen: u64,
     /// How many looks have shown rules below the floor.
     below_floor_seen: u64,
-    /// The present instruction, from 1 on. All before it are accepted.
-    instruction: u64,
     /// How many messages with instructions were sent.
     sent: usize,
 }
@@ -59,7 +57,7 @@ impl<W: Workload> Simulation<W> {
         self.quarantine_poison();
         self.open_cluster();
         self.activate_rules();
-        self.give_next_instruction();
+        self.give_next_instructions();
         W::operate(self);
         // Loggers that are only away may come back with what they hold. To go on without them would make two
         // histories. In a plan with a recovery, the missing one cannot be part of a majority elsewhere.
@@ -126,16 +124,20 @@ impl<W: Workload> Simulation<W> {
         }
     }
 
-    /// Sends the present instruction, each time from another host, because some are cut off.
-    fn give_next_instruction(&mut self) {
-        let followed = |id| self.control.operators().accepted(id).is_some();
-        if self.operator.instruction == 0 || followed(self.operator.instruction) {
-            if self.operator.instruction >= self.plan.instructions {
-                return;
-            }
-            self.operator.instruction += 1;
+    /// Sends the first instructions that are not accepted yet.
+    fn give_next_instructions(&mut self) {
+        let open = self.open_instructions().take(self.plan.instructions_at_once as usize);
+        for number in open.collect::<Vec<_>>() {
+            self.give_instruction(number);
         }
-        let number = self.operator.instruction;
+    }
+
+    fn open_instructions(&self) -> impl Iterator<Item = u64> {
+        (1..=self.plan.instructions).filter(|id| self.control.operators().accepted(*id).is_none())
+    }
+
+    /// Sends an instruction, each time from another host, because some are cut off.
+    fn give_instruction(&mut self, number: u64) {
         let what = if number.is_multiple_of(NODE_OPERATION_EVERY) && self.plan.removes_loggers {
             let (turn, loggers) = (number / NODE_OPERATION_EVERY - 1, self.configuration.voters());
             let node = loggers[(self.plan.seed + turn % 2) as usize % loggers.len()];
@@ -165,18 +167,19 @@ impl<W: Workload> Simulation<W> {
         self.send_instruction(self.operator.sent % self.hosts.len(), number, what);
     }
 
-    /// What the history lacks of the operator's instructions. It must hold each command once.
+    /// What the history lacks of the operator's instructions. It must hold each command once, in the order of
+    /// their acceptance.
     pub(crate) fn missing_instruction(&self) -> Option<String> {
         if let Some(closure) = self.checker.closure {
             return Some(format!("the cluster is still {closure}"));
         }
-        let Operator { instruction, .. } = self.operator;
-        let all = self.plan.instructions;
-        if instruction < all || all > 0 && self.control.operators().accepted(all).is_none() {
-            return Some(format!("the operator has given {instruction} instructions of {all}"));
+        if let Some(number) = self.open_instructions().next() {
+            return Some(format!("the operator's instruction {number} is not accepted"));
         }
-        let expected: Vec<_> =
-            (1..=all).filter(|number| !number.is_multiple_of(NODE_OPERATION_EVERY)).map(reason).collect();
+        let commands = (1..=self.plan.instructions).filter(|id| !id.is_multiple_of(NODE_OPERATION_EVERY));
+        let mut commands: Vec<_> = commands.collect();
+        commands.sort_by_key(|id| self.control.operators().accepted(*id));
+        let expected: Vec<_> = commands.into_iter().map(reason).collect();
         let mut ordered = self.checker.operator_commands();
         // Tests give commands of their own.
         ordered.retain(|why| why.as_bytes().starts_with(INSTRUCTION.as_bytes()));

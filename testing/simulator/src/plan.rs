@@ -74,6 +74,8 @@ pub struct Plan {
     pub poison: u32,
     /// Instructions that the operator gives.
     pub instructions: u64,
+    /// How many of its instructions the operator gives without waiting for the first to be accepted.
+    pub instructions_at_once: u64,
     /// Faults that the seed does not choose.
     pub extra_faults: Vec<PlannedFault>,
     /// Loggers do not learn what their disks have lost. The checks must find the consequences.
@@ -280,6 +282,7 @@ impl Plan {
             fault_count: random.between(3, 8) as usize, // at most 8
             poison: 0,
             instructions: 0,
+            instructions_at_once: 1,
             archives: Random::new(seed ^ ARCHIVE_SEED).per_mille(600),
             extra_faults: Vec::new(),
             hide_losses: false,

@@ -183,6 +183,7 @@ pub const ON_REQUEST: &[(&str, &str)] = &[
     ("logger ended at its damage", ""),
     ("operator quarantined", ""),
     ("operator's instruction given", ""),
+    ("instructions accepted together", ""),
     ("audit note logged", ""),
     ("shared frame committed", ""),
     ("shared frame truncated", ""),
@@ -273,6 +274,7 @@ pub fn count_decision(record: &ControlRecord) {
             reason(*why).into_iter().for_each(count);
         }
         ControlRecord::Reserve { .. } => count("epoch reserved"),
+        ControlRecord::Instructions(_) => count("instructions accepted together"),
         ControlRecord::Promote { .. } => count("learner promoted"),
         ControlRecord::HotEngine { hot, why, .. } if hot.term.0 > 1 => {
             count("engine term changed");

@@ -22,11 +22,9 @@ const BUSY_PAUSE: Duration = Duration::from_micros(200);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
 /// The most non-urgent instructions that may wait for the supervisors. Urgent ones are not limited.
 const MAX_WAITING: usize = 1_024;
-/// The most bulk instructions (customer creations) in flight. The supervisors record only a few at a
-/// time, so a long backlog would delay everything else.
-const MAX_BULK_SENT: usize = 6;
-/// The most normal-priority instructions in flight. All web nodes share the supervisors' limited queue.
-const MAX_NORMAL_SENT: usize = 8;
+/// The most instructions in flight, counted apart for bulk ones (sign-ups) and normal ones, so that a backlog of sign-ups
+/// delays nothing else. All web nodes share the supervisors' limited queue.
+const MAX_SENT: usize = 32;
 
 #[derive(Debug)]
 struct Submission {
@@ -127,7 +125,7 @@ fn run(
         open.retain(|submission| !submission.verdict.is_closed());
         open.extend(received.try_iter());
 
-        let (now, mut bulk, mut normal) = (monitor.now(), 0..MAX_BULK_SENT, 0..MAX_NORMAL_SENT);
+        let (now, mut bulk, mut normal) = (monitor.now(), 0..MAX_SENT, 0..MAX_SENT);
         for submission in &mut open {
             let has_turn = match submission.priority {
                 Priority::Urgent => true,

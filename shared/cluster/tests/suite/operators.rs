@@ -3,7 +3,6 @@
 use cluster::{AcceptedInstruction, AdminCommand, InstructionEffect, OperatorCommand, OperatorState};
 use wire::{Nanos, OperatorName, ReasonText};
 
-/// Fifteen of these fill the datagram of uncommitted commands.
 fn command() -> AdminCommand {
     AdminCommand { kind: 0x50, body: vec![0; 48] }
 }
@@ -20,14 +19,6 @@ fn instruction(number: u64, at: Nanos) -> AcceptedInstruction {
             done: 0,
         },
     }
-}
-
-#[test]
-fn each_committed_command_makes_room_for_another_one() {
-    let mut state = OperatorState::default();
-    assert!((1..=15).all(|number| state.accept(&instruction(number, Nanos(1)))));
-    assert!(!state.has_room([&command()], 0));
-    assert!(state.has_room([&command()], 1));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The decisions of supervisors, and the state after them.
 
 use crate::support::{voter, voters};
+use cluster::control::{MAX_RECORD_LEN, decode_within, encode_within};
 use cluster::supervision::{Roster, SupervisorTimeouts};
 use cluster::{
     AdminCommand, ChangeReason, ControlRecord, ControlState, Electorate, Hearing, HotEngine, Instruction,
@@ -894,6 +895,16 @@ fn end_day() -> AdminCommand {
     AdminCommand::of(&EndDay { act })
 }
 
+/// A halt of all instruments, which is urgent.
+fn halt() -> AdminCommand {
+    AdminCommand::of(&exchange_messages::command::SetPhase {
+        instrument: exchange_messages::InstrumentId::ALL,
+        phase: exchange_messages::terms::Phase::Halted,
+        reserved: [0; 3],
+        act: OperatorAction::default(),
+    })
+}
+
 #[test]
 fn an_operators_command_is_announced_until_it_is_committed_and_accepted_once() {
     let mut bench = Bench::running();
@@ -941,6 +952,7 @@ fn instructions_that_are_answered_do_not_keep_new_ones_out_and_are_followed_once
         }
         bench.leading.as_mut().unwrap().1.operator_commands = id - 1;
         bench.pass(3);
+        bench.announcements();
     }
     bench.pass(30);
     bench.instruct(100, OperatorRequest::Command(end_day()));
@@ -963,20 +975,67 @@ fn instructions_are_accepted_in_the_order_of_their_first_arrival() {
     assert_eq!(numbers, [Some(1), Some(2), Some(3)]);
 }
 
+/// The numbers in each datagram of commands that the supervisor announces.
+fn announced_commands(bench: &mut Bench) -> Vec<Vec<u64>> {
+    let lists = bench.announcements().into_iter().filter_map(|message| match message {
+        Message::OperatorCommands(list) | Message::LaterOperatorCommands(list) => Some(list),
+        _ => None,
+    });
+    lists.map(|list| list.iter().map(|command| command.number).collect()).collect()
+}
+
+/// A command of which four fit in a datagram.
+fn quarter_datagram() -> OperatorRequest {
+    OperatorRequest::Command(AdminCommand { kind: 0x50, body: vec![0; 234] })
+}
+
 #[test]
-fn waiting_commands_are_proposed_together_as_far_as_they_fit() {
+fn before_rules_11_each_command_has_its_own_record_and_one_datagram_is_uncommitted() {
     let mut bench = Bench::running();
-    for id in 1..=6 {
-        bench.instruct(id, OperatorRequest::Command(AdminCommand { kind: 0x50, body: vec![0; 200] }));
+    bench.decided.clear();
+    (1..=9).for_each(|id| bench.instruct(id, quarter_datagram()));
+    bench.pass(10);
+    assert!(bench.decided.iter().all(|record| matches!(record, ControlRecord::Instruction(_))));
+    assert_eq!(announced_commands(&mut bench), [[1, 2, 3, 4]]);
+}
+
+#[test]
+fn a_full_window_of_commands_is_announced_and_still_has_room_for_a_halt() {
+    let mut bench = Bench::running();
+    bench.supervisor.allow_pipelining();
+    (1..=200).for_each(|id| bench.instruct(id, quarter_datagram()));
+    bench.pass(10);
+    assert_eq!(announced_commands(&mut bench).concat(), (1..=76).collect::<Vec<_>>());
+
+    bench.instruct(1_000, OperatorRequest::Command(halt()));
+    bench.pass(10);
+    assert_eq!(bench.supervisor.control().operators().accepted(1_000), Some(Some(77)));
+    // Only an operator who resends learns that the window is full.
+    bench.instruct(200, quarter_datagram());
+    let mut rejections = bench.announcements();
+    rejections.retain(|message| matches!(message, Message::InstructionRefused { .. }));
+    assert_eq!(
+        rejections,
+        [Message::InstructionRefused { id: 200, why: InstructionRefusal::TooManyPending }]
+    );
+
+    bench.leading.as_mut().unwrap().1.operator_commands = 77;
+    bench.pass(20);
+    assert_eq!(announced_commands(&mut bench).concat(), (78..=153).collect::<Vec<_>>());
+}
+
+#[test]
+fn the_largest_records_of_commands_can_be_stored() {
+    for length in [0, 234, 984] {
+        let mut bench = Bench::running();
+        bench.supervisor.allow_pipelining();
+        let command = OperatorRequest::Command(AdminCommand { kind: 0x50, body: vec![0xff; length] });
+        (1..=200).for_each(|nth| bench.instruct(u64::MAX - nth, command.clone()));
+        let record = bench.supervisor.poll_proposal(Nanos(bench.now)).unwrap();
+        assert!(record.instructions().len() >= 8);
+        let stored = encode_within::<MAX_RECORD_LEN, _>(&record).unwrap();
+        assert_eq!(decode_within::<MAX_RECORD_LEN, _>(&stored), Ok(record));
     }
-    let now = Nanos(bench.now);
-    let records: Vec<_> = std::iter::from_fn(|| bench.supervisor.poll_proposal(now)).take(9).collect();
-    assert_eq!(records.len(), 4);
-    // A record has no effect before the one that precedes it.
-    assert!(!bench.supervisor.handle_applied(now, &records[1]));
-    assert!(records.iter().all(|record| bench.supervisor.handle_applied(now, record)));
-    let numbers = [1, 4, 5].map(|id| bench.supervisor.control().operators().accepted(id).flatten());
-    assert_eq!(numbers, [Some(1), Some(4), None]);
 }
 
 #[test]
@@ -1001,7 +1060,7 @@ fn a_halt_and_a_drain_overtake_any_number_of_waiting_instructions() {
     let mut bench = Bench::running();
     let short = || OperatorRequest::Command(AdminCommand { kind: 0x50, body: Vec::new() });
     // No command is committed, so these fill the datagram for the sequencer, and then all places.
-    for id in 1..=200 {
+    for id in 1..=400 {
         bench.instruct(id, short());
         if id == 60 {
             bench.pass(150);
@@ -1010,17 +1069,10 @@ fn a_halt_and_a_drain_overtake_any_number_of_waiting_instructions() {
     bench.pass(10);
     let before = bench.supervisor.control().operators().last_command();
     assert!((60..100).contains(&before), "{before}");
-    let (instrument, phase, act) = (
-        exchange_messages::InstrumentId::ALL,
-        exchange_messages::terms::Phase::Halted,
-        OperatorAction::default(),
-    );
-    let halt =
-        AdminCommand::of(&exchange_messages::command::SetPhase { instrument, phase, reserved: [0; 3], act });
     for committed in 0..=6 {
         bench.leading.as_mut().unwrap().1.operator_commands = committed;
-        (100..300).for_each(|id| bench.instruct(id, short()));
-        bench.instruct(1_000, OperatorRequest::Command(halt.clone()));
+        (100..500).for_each(|id| bench.instruct(id, short()));
+        bench.instruct(1_000, OperatorRequest::Command(halt()));
         bench.instruct(1_001, OperatorRequest::Node(NodeOperation::Drain(NodeId(6))));
         bench.pass(10);
     }

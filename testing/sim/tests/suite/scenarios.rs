@@ -100,6 +100,18 @@ fn every_command_of_an_operator_is_executed_once_and_in_order() {
     }
 }
 
+#[test]
+fn a_burst_of_operators_commands_keeps_its_order_through_losses_and_failovers() {
+    const RUNS: u64 = 12;
+    let plans = (71_000..71_000 + RUNS).map(|seed| Plan {
+        instructions: 600,
+        instructions_at_once: 120,
+        ..plans::of(seed)
+    });
+    let together = count(&run_all(plans), "instructions accepted together");
+    assert!(together > RUNS, "{together}");
+}
+
 // -- cancel on disconnect
 // ------------------------------------------------------------------------------------------
 

@@ -404,8 +404,18 @@ pub fn locate(
         let split = |part: &mut Part| part.split_commission(checkout.order(&part.order)?, dispute.currency);
         let commissions: Vec<Part> = parts.iter_mut().filter_map(split).collect();
         parts.extend(commissions);
-        parts.retain(|part| !part.total().is_zero());
     }
+    let mut redirected = Amount::ZERO;
+    for part in parts.iter_mut().filter(|part| !part.is_commission) {
+        let Some(order) = checkout.order(&part.order) else { continue };
+        let never_received = checkout.redirected_part(order, part.amount);
+        (part.amount, redirected) = (part.amount - never_received, redirected + never_received);
+    }
+    match parts.iter_mut().find(|part| part.is_unowned()) {
+        Some(unowned) => unowned.amount += redirected,
+        None => parts.push(Part::new("", FEES, redirected, Amount::ZERO)),
+    }
+    parts.retain(|part| !part.total().is_zero());
     Ok(Some((id, parts)))
 }
 

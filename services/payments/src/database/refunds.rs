@@ -134,7 +134,7 @@ impl Booking<'_> {
         let Refund { commission, held, .. } = *self.refund;
         let marketplace = self.order.commission.as_ref().map_or("", |commission| &commission.account);
         let own = self.checkout.amount_of(self.refund) - commission - held;
-        [(&self.order.seller, own), (HELD, held), (marketplace, commission)]
+        [(self.refund.payer(self.order), own), (HELD, held), (marketplace, commission)]
     }
 
     /// Builds a ledger entry that is marked as already confirmed by the wallet.

@@ -10,6 +10,7 @@
 //! If the wallet rejects a release, for example because the seller is frozen, its money returns to the hold. The order's
 //! deadline is then suspended until staff resend or redirect the release, and the checkout's other work continues.
 
+use super::redirection::REDIRECTION;
 use super::{Action, Checkout, Order, OrderStatus};
 use crate::books::Waiting;
 use crate::ids::uuid_of;
@@ -72,7 +73,7 @@ impl Release {
         self.is_final && has_moved_nothing && !self.is_marked && !self.is_from(AUTOMATIC)
     }
 
-    fn is_from(&self, origin: &str) -> bool {
+    pub(super) fn is_from(&self, origin: &str) -> bool {
         self.name.split_once('/').is_some_and(|(own, _)| own == origin)
     }
 
@@ -160,7 +161,7 @@ impl Hold {
             }
             None => {
                 // A restored database has forgotten that staff redirected a part of a rejected release.
-                if executed.recipient.is_some() && executed.is_from(Self::STAFF) {
+                if executed.is_from(REDIRECTION) {
                     self.reduce_rejected(executed.amount);
                 }
                 self.releases.push(executed);
@@ -261,7 +262,9 @@ impl Checkout {
         self.resume(now);
         for order in &mut self.orders {
             order.refusal = None;
-            let Some(Hold { amount: held, releases, .. }) = &mut order.hold else { continue };
+            let Some(hold) = &mut order.hold else { continue };
+            hold.deduct_earlier_redirections();
+            let Hold { amount: held, releases, .. } = hold;
             for release in releases.iter_mut().filter(|release| release.refusal.is_some()) {
                 release.amount = release.claim_on(*held);
                 (release.refusal, *held) = (None, *held - release.amount);

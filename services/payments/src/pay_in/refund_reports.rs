@@ -1,6 +1,7 @@
 //! Applies the provider's refund reports. They cover refunds that this service sent, refunds made in the
 //! provider's dashboard, and refunds missing from a restored database.
 
+use super::redirection::REDIRECTED_REFUND;
 use super::{Checkout, LONGEST_POLL, Refund, RefundReport, RefundState};
 use crate::money::Amount;
 use crate::time::Time;
@@ -85,15 +86,34 @@ impl Checkout {
             let paid = order.as_deref().and_then(|order| self.order(order));
             let commission =
                 paid.map_or(Amount::ZERO, |paid| self.commission_of(paid, amount, Refund::is_accepted));
-            let held =
-                self.take_held(order.as_deref().unwrap_or_default(), amount - commission, report.created_at);
+            // One of our own refunds charges redirected money to the seller only if staff have chosen that.
+            let redirected =
+                paid.filter(|_| own.is_none()).map(|paid| self.redirected_part(paid, amount - commission));
+            let redirected = redirected.unwrap_or(Amount::ZERO);
+            let held = self.take_held(
+                order.as_deref().unwrap_or_default(),
+                amount - commission - redirected,
+                report.created_at,
+            );
             let reason =
                 if restored.is_some() { "the shop asked for it" } else { "it was made at the provider" };
-            let refund = self.add_refund(name, session, Some(amount), reason, report.created_at);
-            refund.token = Some(report.token.clone());
-            refund.failed_attempts = restored.map_or(0, |(_, attempt)| attempt);
-            if let Some(order) = order {
-                refund.charge_to(&order, commission, held);
+            let of_marketplace =
+                (format!("{name}{REDIRECTED_REFUND}"), redirected, Amount::ZERO, Amount::ZERO);
+            let of_seller = (redirected.is_zero() || amount > redirected).then_some((
+                name,
+                amount - redirected,
+                commission,
+                held,
+            ));
+            for (name, amount, commission, held) in
+                of_seller.into_iter().chain((!redirected.is_zero()).then_some(of_marketplace))
+            {
+                let refund = self.add_refund(name, session, Some(amount), reason, report.created_at);
+                refund.token = Some(report.token.clone());
+                refund.failed_attempts = restored.map_or(0, |(_, attempt)| attempt);
+                if let Some(order) = &order {
+                    refund.charge_to(order, commission, held);
+                }
             }
         }
     }

@@ -32,7 +32,7 @@ impl Checkout {
     /// The next wallet transfer for the refund at `index`, if it needs one.
     fn next_transfer(&self, index: usize) -> Option<Action> {
         let refund = &self.refunds[index];
-        let seller = self.order(refund.order.as_deref()?)?.seller.clone();
+        let seller = refund.payer(self.order(refund.order.as_deref()?)?).to_owned();
         let (number, amount) = (refund.number, refund.amount?);
         match refund.state {
             RefundState::Refused => None,

@@ -264,3 +264,78 @@ fn a_redirected_release_is_not_paid_again_even_by_a_restored_database() {
         assert!(world.output(&["compare"]).contains(" 0 differences"));
     });
 }
+
+/// Sells for 100 with a hold, and has a release of 30 rejected, because Alice is frozen. Returns the provider's payment.
+async fn sell_and_have_release_rejected(world: &Embedded, id: &str) -> String {
+    let (payment, order) = (sell(world, id, &["alice"], json!({"hold": true})).await, format!("{id}-alice"));
+    world.set_status("alice", "frozen").await;
+    release(world, &order, "delivered", Some("30")).await;
+    let is_rejected = async || {
+        world.get(&format!("/v1/payments/{order}")).await["releases"][0]["failure_reason"].is_string()
+    };
+    world.hurry_until("the release is rejected", is_rejected).await;
+    world.set_status("alice", "open").await;
+    payment
+}
+
+#[test]
+fn a_release_that_0_6_0_has_booked_elsewhere_is_not_paid_again() {
+    for (booked, own, held) in [("30.00", "0", "70"), ("12.00", "18", "70")] {
+        with_databases(async |database: &str| {
+            let world = Embedded::start(database, 0, "", "").await;
+            sell_and_have_release_rejected(&world, "c").await;
+            assert!(world.ask_wallet("accounts", json!({"account": "carol"})).await);
+            // These are the rows that 0.6.0 wrote: a new release, while the rejected one stays whole.
+            let rows = format!(
+                "INSERT INTO hold_release (payment_order_id, release_name, position, amount, is_final, is_done, refusals, recipient, is_marked)
+                 VALUES ('c-alice', 'staff/1', 1, '{booked}', FALSE, FALSE, 0, 'carol', FALSE);
+                 UPDATE payment_order SET held = '{}'; UPDATE payment_event SET stopped = NULL, due_at = created_at",
+                (amount("100") - amount(booked)).to_plain_text()
+            );
+            world.in_database(|database| database.batch(&rows).unwrap());
+            let is_booked = async || world.money("carol", "EUR").await == amount(booked);
+            world.hurry_until("carol has the money", is_booked).await;
+            world.output(&["resend", "c"]);
+            world.settle().await;
+            comes_to(&world, own, held).await;
+            assert_eq!(world.output(&["list", "--stopped"]), "");
+            assert!(world.output(&["compare"]).contains(" 0 differences"));
+        });
+    }
+}
+
+#[test]
+fn the_seller_does_not_pay_the_provider_back_what_staff_have_booked_elsewhere() {
+    with_restorable_databases(async |database: &str| {
+        let mut world = Embedded::start(database, 0, "", "").await;
+        let mut payments = Vec::new();
+        for id in ["refunded", "disputed"] {
+            payments.push(sell_and_have_release_rejected(&world, id).await);
+            let order = format!("{id}-alice");
+            world.output(&[
+                "release", &order, "--amount", "30", "--to", "carol", "--by", "anna", "--why", "w",
+            ]);
+        }
+        comes_to(&world, "0", "140").await;
+        world.back_up_database().await;
+        let fees = world.money("payments-fees", "EUR").await;
+        let comes_with_loss_to = async |world: &Embedded, own, held, loss| {
+            let has_paid = async || world.money("payments-fees", "EUR").await == fees - amount(loss);
+            world.hurry_until(&format!("the marketplace has paid {loss}"), has_paid).await;
+            comes_to(world, own, held).await;
+            assert!(world.output(&["compare"]).contains(" 0 differences"));
+        };
+
+        world.dashboard(&format!("payments/{}/refund", payments[0]), "amount=10000").await;
+        comes_with_loss_to(&world, "0", "70", "30").await;
+        // The seller still owes the dispute's fee of 15, which the fee account passes on to the provider.
+        let dispute = world.bank(&payments[1], "result=open&amount=10000").await;
+        comes_with_loss_to(&world, "-15", "0", "45").await;
+        world.restore_database().await;
+        let (do_agree, report) = world.repair();
+        assert!(do_agree, "{report}");
+        comes_with_loss_to(&world, "-15", "0", "45").await;
+        world.bank(&dispute, "result=won").await;
+        comes_with_loss_to(&world, "0", "55", "15").await;
+    });
+}

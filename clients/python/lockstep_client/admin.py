@@ -283,11 +283,11 @@ class AdminClient(Transport):
         """Halts trading, and holds the payment of an announced result."""
         return cast("Outcome", self._call("haltContract", "POST", "/admin/v1/contracts/halt", body=body))
 
-    def list_positions(self, *, symbol: str | None = None, participant: str | None = None, limit: str | None = None, after: str | None = None) -> ContractPositions:
+    def list_positions(self, *, symbol: str | None = None, participant: str | None = None, limit: int | None = None, after: str | None = None) -> ContractPositions:
         """"""
         return cast("ContractPositions", self._call("listPositions", "GET", "/admin/v1/contracts/positions", {"symbol": symbol, "participant": participant, "limit": limit, "after": after}))
 
-    def iter_positions(self, *, symbol: str | None = None, participant: str | None = None, limit: str | None = None, after: str | None = None) -> Iterator[ContractPosition]:
+    def iter_positions(self, *, symbol: str | None = None, participant: str | None = None, limit: int | None = None, after: str | None = None) -> Iterator[ContractPosition]:
         """Yields the records of all pages of `list_positions`. `limit` is the size of a page."""
         return self._records("listPositions", "GET", "/admin/v1/contracts/positions", {"symbol": symbol, "participant": participant, "limit": limit, "after": after}, "positions")
 

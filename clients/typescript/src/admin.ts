@@ -30,7 +30,7 @@ export class AdminClient extends Transport {
     return this.call({ name: 'haltContract', method: 'POST', path: `/admin/v1/contracts/halt`, body }, options);
   }
   /**  */
-  listPositions(parameters: { symbol?: string; participant?: string; limit?: string; after?: string } = {}, options?: CallOptions): Promise<api.ContractPositions> {
+  listPositions(parameters: { symbol?: string; participant?: string; limit?: number; after?: string } = {}, options?: CallOptions): Promise<api.ContractPositions> {
     return this.call({ name: 'listPositions', method: 'GET', path: `/admin/v1/contracts/positions`, query: { symbol: parameters.symbol, participant: parameters.participant, limit: parameters.limit, after: parameters.after } }, options);
   }
   /** Ends a halt. An announced result starts its wait again. */

@@ -1277,7 +1277,7 @@ export interface StatusOf {
   transaction_id: string;
 }
 
-/** The candle interval. */
+/** The candle interval. A week starts on Monday, and `1M` is a month. */
 export type Stretch = "1s" | "1m" | "5m" | "15m" | "1h" | "4h" | "1d" | "1w" | "1M";
 
 /** A price band and its tick size. */

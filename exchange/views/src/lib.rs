@@ -13,6 +13,7 @@
 //! | [`account_changes`] | the history of accounts' statuses, limits and metadata |
 //! | [`corrections`] | the effect of trade busts and corrections on history |
 //! | [`directory`], [`audit`], [`keyring`] | participants, sessions, operators' actions and API keys |
+//! | [`documents`] | accounts and contracts as the command line prints them |
 //! | [`idempotency`] | the requests that a retry may repeat |
 //!
 //! What grows with time is appended to the logs of [`history`]. [`Storage`] keeps those in a [`store::Store`], writes
@@ -34,6 +35,7 @@ pub mod commands;
 pub mod contracts;
 pub mod corrections;
 pub mod directory;
+pub mod documents;
 pub mod history;
 pub mod idempotency;
 mod journal;

@@ -1,15 +1,18 @@
 //! `lockstep contract show`, and the contracts in the state's document.
 
-use super::document::{decimal, moment, unquoted};
+use super::document::unquoted;
 use super::state_at_loggers;
 use super::trial_balance::write_table;
+use super::web_node::WebNodeArgs;
 use anyhow::Context;
 use exchange::Exchange;
+use exchange_control::contracts::KnownContract;
+use exchange_messages::InstrumentId;
 use exchange_messages::contracts::{ContractPosition, ContractState};
-use exchange_messages::{InstrumentId, Price};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::PathBuf;
+use views::documents;
 use wire::Nanos;
 
 /// The options of the command.
@@ -23,6 +26,8 @@ pub struct ShowArgs {
     /// The cluster's configuration.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
+    #[command(flatten)]
+    web_node: WebNodeArgs,
     /// Print one JSON document.
     #[arg(long)]
     json: bool,
@@ -34,19 +39,21 @@ impl ShowArgs {
     /// # Errors
     /// No logger responds, or there is no such contract.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let replica = state_at_loggers(&self.config, Nanos(u64::MAX))?;
-        let exchange = replica.machine();
-        let mut all = exchange.contracts().filter_map(|view| Some((view.id, contract(exchange, view.id)?)));
-        let document = if let Some(symbol) = &self.symbol {
-            let missing = || format!("SYMBOL: there is no contract {symbol:?}: leave it out to see all");
-            let (id, found) = all.find(|(_, found)| found["symbol"] == **symbol).with_context(missing)?;
-            json!({ "contracts": [found], "positions": positions(exchange, id) })
-        } else {
-            let is_wanted = |found: &Value| self.state.as_ref().is_none_or(|state| found["state"] == **state);
-            let mut found: Vec<_> = all.map(|(_, found)| found).filter(is_wanted).collect();
-            found.sort_by_cached_key(|found| [&found["expiry"], &found["symbol"]].map(unquoted));
-            json!({ "contracts": found })
+        let query: Vec<_> = self.symbol.iter().map(|symbol| ("symbol", symbol.as_str())).collect();
+        let mut document = match self.web_node.ask(&self.config, "contracts", &query)? {
+            Some(document) => document,
+            None => self.replay()?,
         };
+        if let Some(Value::Array(found)) = document.get_mut("contracts") {
+            found.retain(|found| self.state.as_ref().is_none_or(|state| found["state"] == **state));
+            found.sort_by_cached_key(|found| [&found["expiry"], &found["symbol"]].map(unquoted));
+        }
+        if let Some(Value::Array(positions)) = document.get_mut("positions") {
+            positions.sort_by_cached_key(|position| {
+                let name = unquoted(&position["account"]);
+                (name.parse::<u32>().ok(), name)
+            });
+        }
         if self.json {
             return Ok(writeln!(out, "{document:#}")?);
         }
@@ -66,6 +73,18 @@ impl ShowArgs {
         }
         Ok(())
     }
+
+    fn replay(&self) -> anyhow::Result<Value> {
+        let replica = state_at_loggers(&self.config, Nanos(u64::MAX))?;
+        let exchange = replica.machine();
+        let mut all = exchange.contracts().filter_map(|view| Some((view.id, contract(exchange, view.id)?)));
+        let Some(symbol) = &self.symbol else {
+            return Ok(json!({ "contracts": all.map(|(_, found)| found).collect::<Vec<_>>() }));
+        };
+        let missing = || format!("SYMBOL: there is no contract {symbol:?}: leave it out to see all");
+        let (id, found) = all.find(|(_, found)| found["symbol"] == **symbol).with_context(missing)?;
+        Ok(json!({ "contracts": [found], "positions": positions(exchange, id) }))
+    }
 }
 
 fn cells(rows: &Value, columns: &[&str]) -> Vec<Vec<String>> {
@@ -77,42 +96,17 @@ fn cells(rows: &Value, columns: &[&str]) -> Vec<Vec<String>> {
 /// A contract's terms, state and pool; `None` for any other instrument.
 pub(super) fn contract(exchange: &Exchange, id: InstrumentId) -> Option<Value> {
     let (view, terms) = (exchange.contract(id)?, exchange.instrument(id)?.terms);
-    let ((code, decimals), contract) = (exchange.currency(terms.currency)?, view.contract);
-    let price = |price: Price| decimal(price.0, terms.price_decimals);
-    let time = |time| moment(time).replace(".000000000", "");
-    let waiting = view.result.filter(|_| contract.state == ContractState::Ended);
-    Some(json!({
-        "symbol": terms.symbol.to_string(),
-        "description": view.description,
-        "event": Some(view.question.event).filter(|event| !event.is_empty()).map(|event| event.to_string()),
-        "state": waiting.map_or(contract.state.name(), |_| "announced"),
-        "start": Some(view.question.start).filter(|start| *start != Nanos(0)).map(time),
-        "wait_seconds": view.question.wait.0.div_ceil(Nanos::SECOND.0),
-        "payment_time": waiting.and_then(|result| result.payment_time()).map(time),
-        "void": view.result.is_some_and(|result| result.is_void != 0),
-        "expiry": time(contract.expiry),
-        "currency": code.to_string(),
-        "cap": price(contract.cap),
-        "final_price": (contract.state >= ContractState::Settling).then_some(contract.final_price).or(waiting.map(|it| it.price)).map(price),
-        "pool": decimal(view.pool.0, decimals),
-    }))
+    let known =
+        KnownContract { terms, contract: view.contract, question: view.question, result: view.result };
+    Some(documents::contract(&known, view.description, view.pool, exchange.currency(terms.currency)?))
 }
 
 /// An open position with its entry price and results. The unrealized result is that at the final price if it is known, and
 /// otherwise at the price of the last trade.
 pub(super) fn position(exchange: &Exchange, id: InstrumentId, position: ContractPosition) -> Option<Value> {
     let (contract, known) = (exchange.contract(id)?.contract, exchange.instrument(id)?);
-    let (terms, (_, decimals)) = (known.terms, exchange.currency(known.terms.currency)?);
-    let price = if contract.state >= ContractState::Settling { contract.final_price } else { known.last };
-    (position.size != 0).then(|| {
-        let scale = 10_u64.pow((decimals - terms.value_decimals()).into());
-        json!({
-            "position": decimal(position.size, terms.quantity_decimals()),
-            "entry_price": decimal(position.entry_price().0, terms.price_decimals),
-            "realized": decimal({ position.realized }.0, decimals),
-            "unrealized": decimal(position.unrealized(price, scale).0, decimals),
-        })
-    })
+    let mark = if contract.state >= ContractState::Settling { contract.final_price } else { known.last };
+    documents::position(position, &known.terms, mark, exchange.currency(known.terms.currency)?)
 }
 
 fn positions(exchange: &Exchange, id: InstrumentId) -> Vec<Value> {

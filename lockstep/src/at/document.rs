@@ -4,13 +4,13 @@ use super::contracts;
 use crate::statement::escape;
 use app::Replica;
 use exchange::{BookView, Exchange, LevelView};
-use exchange_messages::calendar::Date;
 use exchange_messages::terms::{InstrumentTerms, Side};
-use exchange_messages::{AccountId, Price, Qty};
+use exchange_messages::{AccountId, Price};
 pub(crate) use fix::amount::format as decimal;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::fmt::Write as _;
-use wire::Nanos;
+pub(crate) use views::documents::moment;
+use views::documents::{Account, Holding, quantity};
 
 /// Builds the JSON document: the log position, each order book to a depth of `levels`, and each account's
 /// balances.
@@ -45,45 +45,34 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
     });
     // `json!` would copy them, and they can take hundreds of megabytes.
     document["books"] = books.into();
-    document["accounts"] = accounts(exchange, |_| true).into();
+    document["accounts"] = accounts(exchange, None).into();
     document
 }
 
-/// The cash balances and positions of the accounts that `is_wanted` selects. Accounts that never had either
-/// are omitted.
-pub(super) fn accounts(exchange: &Exchange, is_wanted: impl Fn(AccountId) -> bool) -> Vec<Value> {
-    let mut accounts = std::collections::BTreeMap::<u32, [Map<String, Value>; 2]>::new();
+/// The cash balances and positions of all accounts that ever had either, or `only` of one. That one is shown without its
+/// empty holdings, as a web node shows it.
+pub(super) fn accounts(exchange: &Exchange, only: Option<AccountId>) -> Vec<Value> {
+    let is_wanted = |account| only.is_none_or(|only| only == account);
+    let mut accounts = std::collections::BTreeMap::<AccountId, Account>::new();
     for (account, currency, cash) in exchange.cash_balances().filter(|row| is_wanted(row.0)) {
-        let Some((code, decimals)) = exchange.currency(currency) else { continue };
-        let money = json!({
-            "available": decimal(cash.available.0, decimals),
-            "withheld": decimal(cash.withheld.0, decimals),
-        });
-        accounts.entry(account.0).or_default()[0].insert(code.to_string(), money);
+        let Some(currency) = exchange.currency(currency) else { continue };
+        accounts.entry(account).or_default().add_money(currency, cash.available, cash.withheld);
     }
-    for (account, instrument, holding) in exchange.holdings().filter(|row| is_wanted(row.0)) {
+    for (account, instrument, held) in exchange.holdings().filter(|row| is_wanted(row.0)) {
         let Some(known) = exchange.instrument(instrument) else { continue };
-        let mut shares = json!({
-            "position": decimal(holding.position, known.terms.quantity_decimals()),
-            "open_buys": quantity(holding.open_buys, &known.terms),
-            "open_sells": quantity(holding.open_sells, &known.terms),
-        });
-        if instrument.is_contract()
-            && let Some(Value::Object(results)) =
-                contracts::position(exchange, instrument, exchange.position(account, instrument))
-        {
-            results.into_iter().for_each(|(name, value)| shares[name] = value);
+        let results = instrument.is_contract().then(|| exchange.position(account, instrument));
+        let results = results.and_then(|position| contracts::position(exchange, instrument, position));
+        let holding = Holding {
+            position: held.position,
+            open_buys: held.open_buys,
+            open_sells: held.open_sells,
+            results,
+        };
+        if only.is_none() || !holding.is_empty() {
+            accounts.entry(account).or_default().add_holding(&known.terms, holding);
         }
-        accounts.entry(account.0).or_default()[1].insert({ known.terms.symbol }.to_string(), shares);
     }
-    let accounts = accounts.into_iter().map(|(account, [money, positions])| {
-        Value::from_iter([
-            ("account", Value::from(account)),
-            ("money", money.into()),
-            ("positions", positions.into()),
-        ])
-    });
-    accounts.collect()
+    accounts.into_iter().map(|(account, document)| document.finish(account)).collect()
 }
 
 fn level(level: &LevelView, terms: &InstrumentTerms) -> Value {
@@ -93,26 +82,6 @@ fn level(level: &LevelView, terms: &InstrumentTerms) -> Value {
         "hidden": quantity(level.hidden, terms),
         "orders": level.orders,
     })
-}
-
-/// A quantity as JSON: a number, or a decimal string if the instrument allows fractions.
-fn quantity(qty: Qty, terms: &InstrumentTerms) -> Value {
-    match terms.quantity_decimals() {
-        0 => qty.0.into(),
-        decimals => decimal(qty.0, decimals).into(),
-    }
-}
-
-/// Formats a timestamp as ISO 8601 with nanosecond precision.
-pub(crate) fn moment(at: Nanos) -> String {
-    let (seconds, nanos) = (at.0 / Nanos::SECOND.0 % 86_400, at.0 % Nanos::SECOND.0);
-    format!(
-        "{}T{:02}:{:02}:{:02}.{nanos:09}Z",
-        Date::of(at),
-        seconds / 3_600,
-        seconds / 60 % 60,
-        seconds % 60
-    )
 }
 
 /// Converts the name of an enum variant into words.

@@ -26,6 +26,7 @@ pub mod confirmation;
 pub mod contracts;
 pub mod document;
 pub mod trial_balance;
+mod web_node;
 
 /// The default number of price levels per side in the text output.
 const LEVELS: usize = 5;

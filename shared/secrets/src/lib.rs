@@ -26,3 +26,6 @@ pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, read_again, wr
 pub use gateways::{AUTHORITY_FILE, GatewayAddress, GatewayRoute, GatewayTrust};
 pub use operators::{LiveOperators, OperatorChange, key_digits};
 pub use tls::{TlsIdentity, client_config, crypto_provider, server_config};
+
+/// What an operator signs before the challenge of a sign-in. It keeps that signature from being valid for an instruction.
+pub const SIGN_IN_PREFIX: &str = "lockstep sign-in\0";

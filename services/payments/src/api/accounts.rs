@@ -2,8 +2,8 @@
 
 use super::problem::Problem;
 use super::requests::{self, NewOnboardingLink, ServiceAgreement};
-use super::responses::{Account, ConnectedAccount, Debt, OnboardingLink, Pending, json};
-use super::values::Amount;
+use super::responses::{Account, ConnectedAccount, Debt, OnboardingLink, Pending, Statement, json};
+use super::values::{AccountName, Amount};
 use super::{Api, Caller, json_response};
 use crate::database::account_statements::{self, Parameters, StatementError};
 use crate::database::{Connection, DatabaseError, account_checks, connected_accounts, debtors, holds};
@@ -105,7 +105,19 @@ async fn create_account(app: &App, account: &str, wanted: &NewOnboardingLink) ->
     }
 }
 
-/// Creates an onboarding link for a seller, first creating the connected account if needed.
+/// Create a link to the provider's form for a seller
+///
+/// The first request also creates the seller's connected account, and so does the first one after the provider has deleted it. Every request returns a new link.
+#[utoipa::path(
+    post, path = "/v1/accounts/{account}/onboarding", tag = "Accounts", operation_id = "createOnboardingLink",
+    params(("account" = AccountName, Path, example = "alice")),
+    request_body(content = NewOnboardingLink, example = json!({
+        "return_url": "https://shop.example/seller", "refresh_url": "https://shop.example/seller/onboard", "country": "DE",
+    })),
+    responses((status = 201, description = "The link.", body = OnboardingLink, example = json!({
+        "url": "https://provider.example/setup/1", "expires_at": "2026-12-24T09:35:00.000Z", "connected_account": "acct_1",
+    }))),
+)]
 pub(super) async fn onboard(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -140,7 +152,13 @@ pub(super) async fn onboard(
     }
 }
 
-/// Returns an account's verification level, debts and connected account.
+/// Get a seller's verification level, debts and connected account
+///
+/// A name that the service has never seen is an unverified account without debts.
+#[utoipa::path(
+    get, path = "/v1/accounts/{account}", tag = "Accounts", operation_id = "getAccount", params(("account" = String, Path, example = "alice")),
+    responses((status = 200, description = "The account.", body = Account)),
+)]
 pub(super) async fn show_account(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -186,7 +204,14 @@ pub(super) async fn show_account(
     Ok(json_response(200, json(body).to_string()))
 }
 
-/// A page of a seller's statement. It shows the payments of all callers.
+/// Get a seller's statement
+///
+/// It shows the payments of all callers, so with several callers only `admin_callers` may read it.
+#[utoipa::path(
+    get, path = "/v1/accounts/{account}/statement", tag = "Accounts", operation_id = "getStatement",
+    params(("account" = AccountName, Path, example = "alice"), Parameters),
+    responses((status = 200, description = "A page of the statement.", body = Statement)),
+)]
 pub(super) async fn statement(
     State(api): State<Api>,
     headers: HeaderMap,

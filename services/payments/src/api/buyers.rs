@@ -3,6 +3,7 @@
 
 use super::Api;
 use super::problem::Problem;
+use super::values::Id;
 use crate::database::checkouts;
 use crate::executor::{App, apply};
 use crate::links::SECRET;
@@ -11,7 +12,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY};
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, html};
+use maud::{DOCTYPE, Html, html};
 
 const SECURITY: [(HeaderName, &str); 3] = [
     (CONTENT_SECURITY_POLICY, "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
@@ -20,12 +21,16 @@ const SECURITY: [(HeaderName, &str); 3] = [
 ];
 
 /// The query parameters of a buyer's link.
-#[derive(Default)]
+#[derive(Default, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Query {
+    /// The secret in the payment link. Required if the checkout has `buyer_email` or `return_url`.
     secret: Option<String>,
     /// The buyer has used the provider's back link.
+    #[param(ignore)]
     is_back: bool,
     /// The request is an automatic reload of our status page, not the buyer's first arrival.
+    #[param(ignore)]
     is_waiting: bool,
 }
 
@@ -68,13 +73,27 @@ fn redirect(url: &str) -> Response {
     (StatusCode::SEE_OTHER, SECURITY, [(LOCATION, url)]).into_response()
 }
 
-/// Sends the buyer to the provider's page.
+/// Send a buyer's browser to the provider's page
+///
+/// This is a checkout's `payment_url`.
+#[utoipa::path(
+    get, path = "/pay/{id}", tag = "Without a token", operation_id = "pay", params(("id" = Id, Path, example = "c-1"), Query),
+    responses(
+        (status = 303, description = "To the provider's page.", headers(("Location" = String))),
+        (status = 200, description = "A page with the state of the payment. It reloads until the outcome is known.", body = String, content_type = "text/html"),
+        (status = 503, description = "A page that reloads until the database answers.", body = String, content_type = "text/html"),
+    ),
+)]
 pub(super) async fn pay(
     State(api): State<Api>,
     Path(id): Path<String>,
     query: RawQuery,
 ) -> Result<Response, Problem> {
-    let checkout = load(&api.app, id, &Query::read(query)).await?;
+    open_provider_page(&api, id, Query::read(query)).await.or_else(explain_outage)
+}
+
+async fn open_provider_page(api: &Api, id: String, query: Query) -> Result<Response, Problem> {
+    let checkout = load(&api.app, id, &query).await?;
     if let Some(page) = checkout.page() {
         return Ok(redirect(page));
     }
@@ -85,13 +104,26 @@ pub(super) async fn pay(
     Ok(page(&api.app, &checkout, Arrival::ToPay))
 }
 
-/// Handles a buyer returning from the provider's page. The return itself is no proof of payment.
+/// Receive a buyer's browser from the provider's page
+///
+/// The return itself is no proof of payment.
+#[utoipa::path(
+    get, path = "/return/{id}", tag = "Without a token", operation_id = "returnFromProvider", params(("id" = Id, Path, example = "c-1"), Query),
+    responses(
+        (status = 303, description = "To the checkout's `return_url`.", headers(("Location" = String))),
+        (status = 200, description = "A page with the state of the payment. It reloads until the outcome is known.", body = String, content_type = "text/html"),
+        (status = 503, description = "A page that reloads until the database answers.", body = String, content_type = "text/html"),
+    ),
+)]
 pub(super) async fn returned(
     State(api): State<Api>,
     Path(id): Path<String>,
     query: RawQuery,
 ) -> Result<Response, Problem> {
-    let query = Query::read(query);
+    receive_buyer(&api, id, Query::read(query)).await.or_else(explain_outage)
+}
+
+async fn receive_buyer(api: &Api, id: String, query: Query) -> Result<Response, Problem> {
     let checkout = load(&api.app, id, &query).await?;
     if query.is_back {
         return Ok(page(&api.app, &checkout, Arrival::Back));
@@ -149,25 +181,37 @@ fn page(app: &App, checkout: &Checkout, arrival: Arrival) -> Response {
     } else {
         [&visit.cancel_url, &visit.return_url]
     };
+    let content = html! {
+        p { (text) }
+        p { (checkout.total().to_text(checkout.currency)) " " (checkout.currency) }
+        @if is_open && arrival != Arrival::ToPay {
+            p { a href=(pay) { @if reloads { "Not paid yet? " } "Pay now" } }
+        }
+        @if let Some(shop) = shop.into_iter().flatten().next() { p { a href=(shop) { "Back to the shop" } } }
+    };
+    layout(StatusCode::OK, title, reloads.then_some(&refresh), &content)
+}
+
+/// Turns an outage into a page that reloads itself, since a buyer can do nothing with the API's JSON.
+fn explain_outage(problem: Problem) -> Result<Response, Problem> {
+    if problem.status != StatusCode::SERVICE_UNAVAILABLE {
+        return Err(problem);
+    }
+    let content = html! { p { "The state of your payment cannot be shown now. Do not pay again: this page retries by itself." } };
+    Ok(layout(problem.status, "One moment", Some("3"), &content))
+}
+
+fn layout(status: StatusCode, title: &str, refresh: Option<&str>, content: &Html) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
             meta charset="utf-8";
             meta name="viewport" content="width=device-width";
-            @if reloads { meta http-equiv="refresh" content=(refresh); }
+            @if let Some(refresh) = refresh { meta http-equiv="refresh" content=(refresh); }
             title { (title) }
             style { "body{font:1.1rem system-ui;max-width:30rem;margin:15vh auto;padding:0 1rem}" }
-            main {
-                h1 { (title) }
-                p { (text) }
-                p { (checkout.total().to_text(checkout.currency)) " " (checkout.currency) }
-                @if is_open && arrival != Arrival::ToPay {
-                    p { a href=(pay) { @if reloads { "Not paid yet? " } "Pay now" } }
-                }
-                @if let Some(shop) = shop.into_iter().flatten().next() { p { a href=(shop) { "Back to the shop" } } }
-            }
+            main { h1 { (title) } (content) }
         }
     };
-    (StatusCode::OK, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], page.into_string())
-        .into_response()
+    (status, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], page.into_string()).into_response()
 }

@@ -5,7 +5,7 @@
 //!
 //! Checkouts and payment orders have separate id spaces, so the same id may name one of each.
 
-use super::once::Request;
+use super::once::{IdempotencyKey, REPEATED, Request};
 use super::problem::Problem;
 use super::requests::{self, NewPayment};
 use super::responses::{self, CheckoutPage, PaymentOrder, json};
@@ -30,7 +30,7 @@ use std::time::Duration;
 /// that has been unpaid for this long may be cancelled, so that a newer one fits under the limit.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30 * 60);
 /// The maximum number of checkouts per list response.
-pub(super) const LONGEST_LIST: u32 = 100;
+const LONGEST_LIST: u32 = 100;
 
 pub(super) fn unknown(what: &str) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknownPayment", format!("this caller has no {what} with this id"))
@@ -51,6 +51,28 @@ pub(super) fn find_by_order(
     checkouts::of_order(connection, order)?.map_or(Ok(None), |id| find(connection, caller, &id))
 }
 
+/// Create a checkout
+///
+/// Send the buyer to its `payment_url`. Deliver when an order is `SUCCESS`: wait for the webhook, or poll.
+#[utoipa::path(
+    post, path = "/v1/payments", tag = "Payments", operation_id = "createCheckout", params(IdempotencyKey),
+    request_body(content = requests::NewCheckout, example = json!({
+        "checkout_id": "c-1", "buyer_email": "buyer@example.com", "return_url": "https://shop.example/thanks", "cancel_url": "https://shop.example/cart",
+        "payment_orders": [{"payment_order_id": "o-1", "name": "Teapot", "seller_account": "alice", "amount": "100.00", "currency": "EUR"}],
+    })),
+    responses(
+        (status = 201, description = "The checkout is stored.", body = responses::Checkout, example = json!({
+            "checkout_id": "c-1", "checkout_status": "OPEN", "created_at": "2026-12-24T09:30:00.000Z", "pay_until": "2026-12-25T09:30:00.000Z",
+            "payment_url": "https://pay.shop.example/pay/c-1?secret=Wq3kX0vZ8bT1nR5yLm7cJd2H", "is_payment_done": false,
+            "payment_orders": [{
+                "payment_order_id": "o-1", "checkout_id": "c-1", "name": "Teapot", "seller_account": "alice", "amount": "100.00", "currency": "EUR",
+                "commission": null, "held_amount": "0.00", "held_until": null, "payment_order_status": "NOT_STARTED",
+                "failure_code": null, "failure_reason": null, "ledger_updated": false, "wallet_updated": false, "refunds": [],
+            }],
+        })),
+        (status = 200, description = REPEATED, body = responses::Checkout),
+    ),
+)]
 pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -180,6 +202,14 @@ fn fail(
     Ok(checkout)
 }
 
+/// Cancel an unpaid checkout
+///
+/// Its orders fail with the code `cancelled`. A payment that still arrives is refunded.
+#[utoipa::path(
+    post, path = "/v1/checkouts/{id}/cancel", tag = "Payments", operation_id = "cancelCheckout",
+    params(("id" = Id, Path, example = "c-1"), IdempotencyKey),
+    responses((status = 200, description = "The checkout is cancelled, or had failed before.", body = responses::Checkout)),
+)]
 pub(super) async fn cancel(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -197,6 +227,11 @@ pub(super) async fn cancel(
     api.answer(request, work).await
 }
 
+/// Get a checkout
+#[utoipa::path(
+    get, path = "/v1/checkouts/{id}", tag = "Payments", operation_id = "getCheckout", params(("id" = Id, Path, example = "c-1")),
+    responses((status = 200, description = "The checkout.", body = responses::Checkout)),
+)]
 pub(super) async fn show(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -215,6 +250,11 @@ fn order_in(checkout: &Checkout, id: &str) -> Option<PaymentOrder> {
     checkout.order(id).map(|order| PaymentOrder::new(checkout, order))
 }
 
+/// Get a payment order and its refunds
+#[utoipa::path(
+    get, path = "/v1/payment-orders/{id}", tag = "Payments", operation_id = "getPaymentOrder", params(("id" = Id, Path, example = "o-1")),
+    responses((status = 200, description = "The order.", body = PaymentOrder)),
+)]
 pub(super) async fn show_order(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -228,14 +268,28 @@ pub(super) async fn show_order(
     .await
 }
 
-/// Returns the checkout or order with this id. A checkout can also be found by the provider's session or
-/// payment id.
+/// A checkout, or an order, which has `payment_order_id`.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+#[serde(untagged)]
+enum CheckoutOrOrder {
+    Checkout(Box<responses::Checkout>),
+    Order(Box<PaymentOrder>),
+}
+
+/// Get a checkout or an order
+///
+/// The id is that of a checkout, of an order, or the provider's id of a checkout session or payment.
+#[utoipa::path(
+    get, path = "/v1/payments/{id}", tag = "Payments", operation_id = "findPayment", params(("id" = String, Path, example = "o-1")),
+    responses((status = 200, description = "The order for an order's id, otherwise the checkout.", body = CheckoutOrOrder)),
+)]
 pub(super) async fn show_either(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let (caller, links) = (api.caller(&headers)?, api.app.links.clone());
+    let whole = move |checkout| CheckoutOrOrder::Checkout(responses::Checkout::new(&checkout, &links).into());
     api.read(move |connection| match (find(connection, &caller, &id)?, find_by_order(connection, &caller, &id)?) {
         (Some(checkout), Some(other)) if other.id != checkout.id => {
             let detail = format!(
@@ -244,24 +298,36 @@ pub(super) async fn show_either(
             );
             Err(Problem::new(StatusCode::CONFLICT, "ambiguousId", detail))
         }
-        (Some(checkout), _) => Ok(json(responses::Checkout::new(&checkout, &links))),
-        (None, Some(checkout)) => order_in(&checkout, &id).map(json).ok_or_else(|| unknown("payment")),
+        (Some(checkout), _) => Ok(whole(checkout)),
+        (None, Some(checkout)) => order_in(&checkout, &id).map(|order| CheckoutOrOrder::Order(order.into())).ok_or_else(|| unknown("payment")),
         (None, None) => {
             let found = checkouts::find(connection, &id)?.map_or(Ok(None), |id| find(connection, &caller, &id))?;
-            found.map(|checkout| json(responses::Checkout::new(&checkout, &links))).ok_or_else(|| unknown("payment"))
+            found.map(whole).ok_or_else(|| unknown("payment"))
         }
     })
     .await
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 struct ListQuery {
-    limit: Option<String>,
-    before: Option<String>,
+    /// Only checkouts with this status.
+    #[param(value_type = Option<responses::CheckoutStatus>)]
     status: Option<String>,
+    /// Checkouts per page.
+    #[param(value_type = Option<i32>, minimum = 1, maximum = 100, default = 100)]
+    limit: Option<String>,
+    /// The `next` of the previous page.
+    #[param(value_type = Option<Id>)]
+    before: Option<String>,
 }
 
+/// List checkouts
+#[utoipa::path(
+    get, path = "/v1/checkouts", tag = "Payments", operation_id = "listCheckouts", params(ListQuery),
+    responses((status = 200, description = "A page of the caller's checkouts.", body = CheckoutPage)),
+)]
 pub(super) async fn list(
     State(api): State<Api>,
     headers: HeaderMap,

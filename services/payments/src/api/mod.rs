@@ -15,7 +15,7 @@ mod refunds;
 mod releases;
 mod requests;
 pub(crate) mod responses;
-mod values;
+pub(crate) mod values;
 
 use crate::database::{Connection, DatabaseError};
 use crate::executor::{App, receive};
@@ -121,6 +121,18 @@ fn json_response(status: u32, body: String) -> Response {
     (status.unwrap_or_default(), [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
+/// Receive an event of the provider
+///
+/// Only the provider calls this. The path ends with `provider.name` of the configuration.
+#[utoipa::path(
+    post, path = "/v1/webhooks/{provider}", tag = "Without a token", operation_id = "receiveProviderEvent",
+    params(("provider" = String, Path, example = "sandbox"), ("Stripe-Signature" = String, Header)),
+    request_body(content = Object, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The event is ignored: its `livemode` is not that of the key."),
+        (status = 204, description = "The event is stored."),
+    ),
+)]
 async fn webhook(
     State(api): State<Api>,
     Path(provider): Path<String>,

@@ -11,12 +11,33 @@ use crate::time::Time;
 use axum::http::HeaderMap;
 use idempotency_key::{HEADER, Rejection, Rules, repeated};
 use serde_json::Value;
+use utoipa::IntoParams;
+use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+use utoipa::openapi::{ObjectBuilder, Type};
 
 /// A duplicate of an in-flight request gets 429, because shops retry on that status.
-pub(super) const RULES: Rules = Rules { longest: 255, in_progress: 429 };
+const RULES: Rules = Rules { longest: 255, in_progress: 429 };
 /// The only endpoint whose idempotency keys are stored without a prefix. Keys sent to any other endpoint are
 /// prefixed with that endpoint's path, because a caller may use the same key for a payment and its refund.
 const FIRST_ADDRESS: &str = "/v1/payments";
+
+/// Describes the response to a repeated request.
+pub(super) const REPEATED: &str =
+    "An identical request already created the resource. This is its current state.";
+
+/// Describes the header with the idempotency key.
+pub(super) struct IdempotencyKey;
+
+impl IntoParams for IdempotencyKey {
+    fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let about = "A request that repeats a key of this caller and URL within 48 hours gets the first successful response again. \
+            Without a key, the ids in the request still prevent a second execution.";
+        let text = ObjectBuilder::new().schema_type(Type::String).pattern(Some("^[!-~]+$"));
+        let schema = text.min_length(Some(1)).max_length(Some(RULES.longest));
+        let header = ParameterBuilder::new().name(idempotency_key::HEADER).parameter_in(ParameterIn::Header);
+        vec![header.description(Some(about)).schema(Some(schema)).build()]
+    }
+}
 
 /// The parts of a request by which a repeat is recognized.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 //! A handler only validates and stores a request, idempotently on the caller's id. The executor checks the
 //! balance and moves the money afterwards.
 
-use super::once::Request;
+use super::once::{IdempotencyKey, REPEATED, Request};
 use super::problem::Problem;
 use super::requests::{self, NewPayOut, NewReversal, check_amount, currency, payable, seller};
 use super::responses::{self, json};
@@ -44,6 +44,20 @@ fn destination_of(
     Ok(named)
 }
 
+/// Pay a seller
+///
+/// The balance is checked after the response: a pay-out that exceeds it becomes `REFUSED`.
+#[utoipa::path(
+    post, path = "/v1/pay-outs", tag = "Pay-outs", operation_id = "createPayOut", params(IdempotencyKey),
+    request_body(content = NewPayOut, example = json!({"pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR"})),
+    responses(
+        (status = 201, description = "The pay-out is stored.", body = responses::PayOut, example = json!({
+            "pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR", "destination": "acct_1",
+            "pay_out_status": "REQUESTED", "reason": null, "created_at": "2026-12-24T09:30:00.000Z", "reversals": [],
+        })),
+        (status = 200, description = REPEATED, body = responses::PayOut),
+    ),
+)]
 pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -99,6 +113,11 @@ fn unknown() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknownPayOut", "this caller has no pay-out with this id")
 }
 
+/// Get a pay-out and its reversals
+#[utoipa::path(
+    get, path = "/v1/pay-outs/{id}", tag = "Pay-outs", operation_id = "getPayOut", params(("id" = Id, Path, example = "p-1")),
+    responses((status = 200, description = "The pay-out.", body = responses::PayOut)),
+)]
 pub(super) async fn show(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -111,7 +130,20 @@ pub(super) async fn show(
     .await
 }
 
-/// Requests a reversal of a pay-out to a connected account. Idempotent on `reversal_id`.
+/// Take money back from a connected account
+///
+/// The money returns to the seller's account in the wallet.
+#[utoipa::path(
+    post, path = "/v1/pay-outs/{id}/reversals", tag = "Pay-outs", operation_id = "createReversal",
+    params(("id" = Id, Path, example = "p-1"), IdempotencyKey),
+    request_body(content = NewReversal, example = json!({"reversal_id": "v-1", "amount": "10.00"})),
+    responses(
+        (status = 201, description = "The reversal is stored.", body = responses::Reversal, example = json!({
+            "reversal_id": "v-1", "pay_out_id": "p-1", "amount": "10.00", "currency": "EUR", "reversal_status": "REQUESTED", "failure_reason": null,
+        })),
+        (status = 200, description = REPEATED, body = responses::Reversal),
+    ),
+)]
 pub(super) async fn reverse(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -147,6 +179,13 @@ pub(super) async fn reverse(
     api.answer(request, work).await
 }
 
+/// Get a dispute
+///
+/// The `dispute.*` webhooks carry its id.
+#[utoipa::path(
+    get, path = "/v1/disputes/{id}", tag = "Payments", operation_id = "getDispute", params(("id" = String, Path, example = "dp_1")),
+    responses((status = 200, description = "The dispute.", body = responses::Dispute)),
+)]
 pub(super) async fn show_dispute(
     State(api): State<Api>,
     headers: HeaderMap,

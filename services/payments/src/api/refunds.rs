@@ -2,7 +2,7 @@
 
 use super::Api;
 use super::checkouts::{find_by_order, unknown};
-use super::once::Request;
+use super::once::{IdempotencyKey, REPEATED, Request};
 use super::problem::Problem;
 use super::requests::{self, NewRefund, check_amount, payable};
 use super::responses::{Refund, json};
@@ -15,7 +15,20 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use std::sync::Arc;
 
-/// Requests a refund of an order. Idempotent on `refund_id`.
+/// Refund a payment order
+///
+/// The id in the path is the order's. The seller is debited first, then the provider refunds the buyer.
+#[utoipa::path(
+    post, path = "/v1/payments/{id}/refunds", tag = "Payments", operation_id = "createRefund",
+    params(("id" = Id, Path, example = "o-1"), IdempotencyKey),
+    request_body(content = NewRefund, example = json!({"refund_id": "r-1", "amount": "2.50"})),
+    responses(
+        (status = 201, description = "The refund is stored.", body = Refund, example = json!({
+            "refund_id": "r-1", "payment_order_id": "o-1", "amount": "2.50", "currency": "EUR", "refund_status": "REQUESTED", "failure_reason": null,
+        })),
+        (status = 200, description = REPEATED, body = Refund),
+    ),
+)]
 pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,

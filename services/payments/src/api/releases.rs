@@ -2,7 +2,7 @@
 
 use super::Api;
 use super::checkouts::{find_by_order, unknown};
-use super::once::Request;
+use super::once::{IdempotencyKey, REPEATED, Request};
 use super::problem::Problem;
 use super::requests::{self, NewRelease, payable};
 use super::responses::{PaymentOrder, json};
@@ -14,7 +14,18 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 
-/// Requests a release. Idempotent on `release_id`.
+/// Release the held money of a payment order
+///
+/// The id in the path is that of an order that was created with `hold`.
+#[utoipa::path(
+    post, path = "/v1/payments/{id}/releases", tag = "Payments", operation_id = "createRelease",
+    params(("id" = Id, Path, example = "o-1"), IdempotencyKey),
+    request_body(content = NewRelease, example = json!({"release_id": "delivered"})),
+    responses(
+        (status = 201, description = "The release is stored.", body = PaymentOrder),
+        (status = 200, description = REPEATED, body = PaymentOrder),
+    ),
+)]
 pub(super) async fn create(
     State(api): State<Api>,
     headers: HeaderMap,

@@ -21,19 +21,24 @@ pub enum StatementError {
 }
 
 /// The parameters of a statement as a user has typed them. Each may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub struct Parameters {
-    /// The currency code. Required unless the account has used exactly one currency.
+    /// Required unless the account has used exactly one currency.
+    #[param(value_type = Option<crate::api::values::Currency>)]
     pub currency: String,
-    /// The first day.
+    /// The first day, in UTC. Default: the first of the month of `until`.
+    #[param(format = Date)]
     pub from: String,
-    /// The last day.
+    /// The last day, in UTC. Default: today.
+    #[param(format = Date)]
     pub until: String,
-    /// The cursor returned as `next` by the previous page.
-    pub after: String,
-    /// The number of ledger entries per page. Each yields roughly one line.
+    /// Ledger entries per page. An entry can have two lines.
+    #[param(value_type = Option<i32>, minimum = 1, maximum = 1000, default = 100)]
     pub limit: String,
+    /// The `next` of the previous page.
+    pub after: String,
 }
 
 /// Expands to three queries for the entries of account `$1`: as the credit account, the debit account, and

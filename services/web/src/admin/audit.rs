@@ -1,12 +1,12 @@
 //! Serves the audit trail: joins the records of each command into one entry, and filters the entries.
 
 use super::Admin;
-use super::reads::{answers, page};
+use super::reads::answers;
 use super::submit::summarize;
-use crate::api::fields::Fields;
+use crate::api::query::{Paging, Period, Query, query};
 use crate::api::{Problem, history_unavailable, json};
 use crate::json::millis;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use serde::Serialize;
 use std::io;
@@ -105,6 +105,17 @@ impl AuditEntry {
     }
 }
 
+query! {
+    AuditQuery {
+        /// only the commands that this operator gave or approved
+        operator: Option<String>,
+        /// only commands of this kind (recorded since rules version 8)
+        kind: Option<String>,
+        period: Period,
+        paging: Paging,
+    }
+}
+
 /// The entries that a request asks for.
 struct Search {
     operator: Option<String>,
@@ -115,11 +126,11 @@ struct Search {
 }
 
 impl Search {
-    fn of(query: Option<&str>, app: &crate::app::App) -> Result<Self, Problem> {
-        let mut fields = Fields::of_query(query)?;
-        let (limit, before) = page(&mut fields)?;
-        let (operator, kind, period) = (fields.text("operator")?, fields.text("kind")?, fields.period(app)?);
-        fields.finish()?;
+    fn of(
+        AuditQuery { operator, kind, period, paging }: AuditQuery,
+        app: &crate::app::App,
+    ) -> Result<Self, Problem> {
+        let (period, limit, before) = (period.range(app)?, paging.limit.get(), paging.before());
         let kinds = exchange_control::actions::kinds();
         if kind.as_ref().is_some_and(|kind| !kinds.contains(kind)) {
             return Err(Problem::field("kind", format!("kind must be one of {}", kinds.join(", "))));
@@ -164,9 +175,9 @@ impl Search {
 
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<AuditQuery>,
 ) -> Result<Response, Problem> {
-    let search = Search::of(query.as_deref(), &admin.app)?;
+    let search = Search::of(query, &admin.app)?;
     let log = admin.app.state().history.log::<AuditRecord>(LogKey::Audit);
     Ok(json(&search.run(&log).map_err(|error| history_unavailable(&error))?))
 }

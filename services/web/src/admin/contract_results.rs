@@ -2,8 +2,9 @@
 
 use super::actions::{Action, Context, invalid, requests};
 use super::contracts::{EXPIRY_TIME, in_item, time};
+use super::effects::PreviewQuery;
 use crate::api::Problem;
-use crate::api::fields::{Fields, Time};
+use crate::api::fields::Time;
 use cluster::AdminCommand;
 use exchange_control::contracts::{Invalid, Subject, Verdict};
 use exchange_messages::command;
@@ -163,23 +164,13 @@ impl Action for EndContract {
     }
 }
 
-impl SettleContract {
-    /// Reads the query of a preview.
-    pub(super) fn of_query(mut fields: Fields) -> Result<Self, Problem> {
-        const FLAG: [(&str, bool); 2] = [("true", true), ("false", false)];
-        let request = Self {
-            symbol: fields.text("symbol")?,
-            event: fields.text("event")?,
-            price: fields.text("price")?,
-            winner: fields.text("winner")?,
-            prices: None,
-            none_of_these: fields.word("noneOfThese", &FLAG)?,
-            void: fields.word("void", &FLAG)?,
-        };
-        fields.finish()?;
-        Ok(request)
+impl From<PreviewQuery> for SettleContract {
+    fn from(PreviewQuery { symbol, event, price, winner, none_of_these, void }: PreviewQuery) -> Self {
+        Self { symbol, event, price, winner, prices: None, none_of_these, void }
     }
+}
 
+impl SettleContract {
     pub(super) fn single(&self, context: &Context<'_>) -> Result<AdminCommand, Problem> {
         let verdict = Verdict {
             price: self.price.as_deref(),

@@ -4,14 +4,19 @@ use super::access::Access::{self, AnyOperator, Public, Staff};
 use super::actions::{Action, perform};
 use super::submit::Outcome;
 use super::{
-    Admin, approvals, audit, contracts, customer_terms, customers, debts, effects, finances, holds, market,
-    money, operator, reads, trades,
+    Admin, approvals, audit, contracts, customer_terms, customers, debts, documents, effects, finances,
+    holds, market, money, operator, reads, trades,
 };
-use crate::api::Problem;
+use crate::api::account::MovementsQuery;
+use crate::api::fields::Time;
+use crate::api::instrument_list::InstrumentQuery;
+use crate::api::order_list::OrderFilter;
+use crate::api::orders::OrdersQuery;
+use crate::api::{Format, Problem};
 use axum::routing::{MethodRouter, delete, get, post};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 pub(super) struct Endpoint {
     pub(super) path: &'static str,
@@ -23,83 +28,35 @@ pub(super) struct Endpoint {
     schemas: Map<String, Value>,
 }
 
-pub(super) const LIMIT: (&str, &str) = ("limit", "the maximum number of results, up to 1000");
-const BEFORE: (&str, &str) = ("before", "the previous page's `next` cursor");
-const AUDIT_FILTERS: [(&str, &str); 6] = [
-    ("operator", "only the commands that this operator gave or approved"),
-    ("kind", "only commands of this kind (recorded since rules version 8)"),
-    ("startTime", "the start of the period, inclusive"),
-    ("endTime", "the end of the period, exclusive"),
-    LIMIT,
-    BEFORE,
-];
-
-const AFTER: (&str, &str) = ("after", "the previous page's `next` cursor");
-
 pub(super) fn endpoints() -> Vec<Endpoint> {
     const APPROVAL: &str = "/admin/v1/approvals/{id}";
-    let search =
-        ("search", "a participant's number, a part of its name, or the whole name of one of its accounts");
-    let totals = ("totals", "`true` adds up all accounts");
     let mut forward = endpoint::<Outcome>(
         Public,
         "post",
         "/admin/v1/instructions",
         post(approvals::forward),
         "sendInstruction",
-        &[],
     );
     forward.operation["requestBody"] = body(&reference::<approvals::Signed>(&mut forward.schemas));
-    let mut instruments = endpoint::<reads::Instruments>(
-        AnyOperator,
-        "get",
-        "/admin/v1/instruments",
-        get(reads::instruments),
-        "listInstruments",
-        &[],
-    );
-    instruments.operation["parameters"] =
-        json!(<crate::api::instrument_list::InstrumentQuery as utoipa::IntoParams>::into_params(|| None));
     vec![
-        endpoint::<operator::SignIn>(
-            Public,
-            "get",
-            super::SIGN_IN,
-            get(operator::sign_in),
-            "signIn",
-            &[operator::SESSION],
-        ),
+        endpoint::<operator::SignIn>(Public, "get", super::SIGN_IN, get(operator::sign_in), "signIn")
+            .with_query::<operator::SignInQuery>(),
         endpoint::<operator::SignOut>(
             AnyOperator,
             "delete",
             super::SIGN_IN,
             delete(operator::sign_out),
             "signOut",
-            &[],
         ),
-        endpoint::<reads::Overview>(
-            AnyOperator,
-            "get",
-            reads::OVERVIEW,
-            get(reads::overview),
-            "getOverview",
-            &[],
-        ),
-        endpoint::<reads::Assets>(
-            Staff,
-            "get",
-            "/admin/v1/assets",
-            get(reads::assets),
-            "listAssets",
-            &[totals],
-        ),
+        endpoint::<reads::Overview>(AnyOperator, "get", reads::OVERVIEW, get(reads::overview), "getOverview"),
+        endpoint::<reads::Assets>(Staff, "get", "/admin/v1/assets", get(reads::assets), "listAssets")
+            .with_query::<reads::AssetsQuery>(),
         endpoint::<finances::Business>(
             Staff,
             "get",
             "/admin/v1/business",
             get(finances::business),
             "getBusiness",
-            &[],
         ),
         endpoint::<finances::TrialBalanceReport>(
             Staff,
@@ -107,38 +64,30 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/trialBalance",
             get(finances::trial_balance),
             "getTrialBalance",
-            &[
-                (
-                    "groups",
-                    "prefixes of account names, separated by commas, that each make a group. Other accounts are grouped by their names up to the first colon",
-                ),
-                ("startTime", "the start of a period, inclusive"),
-                ("endTime", "the end of the period, exclusive"),
-                ("at", "in place of `endTime`: the end of this millisecond"),
-                (
-                    "basis",
-                    "the time at which postings count: `log_time`, which is the default, or `value_date`",
-                ),
-                ("seq", "an earlier report's position of the log, to repeat that report"),
-                ("format", "`json`, which is the default, or `csv`"),
-            ],
-        ),
-        instruments,
+        )
+        .with_query::<finances::TrialBalanceQuery>(),
+        endpoint::<reads::Instruments>(
+            AnyOperator,
+            "get",
+            "/admin/v1/instruments",
+            get(reads::instruments),
+            "listInstruments",
+        )
+        .with_query::<InstrumentQuery>(),
         endpoint::<reads::Participants>(
             Staff,
             "get",
             "/admin/v1/participants",
             get(reads::participants),
             "listParticipants",
-            &[search, LIMIT, BEFORE],
-        ),
+        )
+        .with_query::<reads::ParticipantsQuery>(),
         endpoint::<reads::ParticipantDetails>(
             Staff,
             "get",
             "/admin/v1/participants/{id}",
             get(reads::participant),
             "getParticipant",
-            &[],
         ),
         endpoint::<crate::api::orders::Orders>(
             Staff,
@@ -146,39 +95,26 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/participants/{id}/orders",
             get(reads::orders),
             "listOrdersOfParticipant",
-            &[("status", "`open`, which is the default, `closed` or `all`"), LIMIT, BEFORE],
-        ),
+        )
+        .with_query::<OrdersQuery>(),
         endpoint::<crate::api::account::Movements>(
             Staff,
             "get",
             "/admin/v1/participants/{id}/movements",
             get(reads::movements),
             "listMovementsOfParticipant",
-            &[LIMIT, BEFORE],
-        ),
-        endpoint::<trades::Trades>(
-            Staff,
-            "get",
-            "/admin/v1/trades",
-            get(trades::list),
-            "listTrades",
-            &trades::PARAMETERS,
-        ),
-        endpoint::<audit::Audit>(
-            Staff,
-            "get",
-            "/admin/v1/audit",
-            get(audit::list),
-            "listAuditTrail",
-            &AUDIT_FILTERS,
-        ),
+        )
+        .with_query::<MovementsQuery>(),
+        endpoint::<trades::Trades>(Staff, "get", "/admin/v1/trades", get(trades::list), "listTrades")
+            .with_query::<trades::TradesQuery>(),
+        endpoint::<audit::Audit>(Staff, "get", "/admin/v1/audit", get(audit::list), "listAuditTrail")
+            .with_query::<audit::AuditQuery>(),
         endpoint::<approvals::ApprovalList>(
             Staff,
             "get",
             "/admin/v1/approvals",
             get(approvals::list),
             "listApprovals",
-            &[],
         ),
         endpoint::<effects::Effects>(
             Staff,
@@ -186,7 +122,6 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/approvals/{id}/effects",
             get(approvals::effects),
             "getEffects",
-            &[],
         ),
         endpoint::<effects::Effects>(
             Staff,
@@ -194,26 +129,24 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             effects::PREVIEW,
             get(effects::preview),
             "previewSettlement",
-            &effects::PREVIEW_PARAMETERS,
-        ),
-        endpoint::<Outcome>(AnyOperator, "post", APPROVAL, post(approvals::approve), "approve", &[]),
+        )
+        .with_query::<effects::PreviewQuery>(),
+        endpoint::<Outcome>(AnyOperator, "post", APPROVAL, post(approvals::approve), "approve"),
         endpoint::<approvals::Approval>(
             AnyOperator,
             "delete",
             APPROVAL,
             delete(approvals::discard),
             "discard",
-            &[],
         ),
         forward,
-        endpoint::<debts::Debts>(Staff, "get", "/admin/v1/debts", get(debts::list), "listDebts", &[]),
+        endpoint::<debts::Debts>(Staff, "get", "/admin/v1/debts", get(debts::list), "listDebts"),
         endpoint::<customer_terms::CustomerDefaults>(
             Staff,
             "get",
             "/admin/v1/customers/terms",
             get(customer_terms::defaults),
             "getCustomerDefaults",
-            &[],
         ),
         endpoint::<crate::api::wallet::answers::Holds>(
             Staff,
@@ -221,8 +154,24 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/holds",
             get(holds::list),
             "listHoldsTowardsAccount",
-            &[("account", "required: the account that the holds would pay"), LIMIT, BEFORE],
-        ),
+        )
+        .with_query::<holds::HoldsQuery>(),
+        endpoint::<documents::Document>(
+            Staff,
+            "get",
+            "/admin/v1/documents/balance",
+            get(documents::balance),
+            "showBalance",
+        )
+        .with_query::<documents::BalanceQuery>(),
+        endpoint::<documents::Document>(
+            Staff,
+            "get",
+            "/admin/v1/documents/contracts",
+            get(documents::contracts),
+            "showContracts",
+        )
+        .with_query::<documents::ContractsQuery>(),
         action::<customer_terms::ChangeTerms>(Staff),
         action::<customer_terms::ChangeCustomerLimits>(Staff),
         action::<market::AddAsset>(Staff),
@@ -247,13 +196,8 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             super::positions::PATH,
             get(super::positions::list),
             "listPositions",
-            &[
-                ("symbol", "only those in this contract"),
-                ("participant", "only those of this participant, by its number"),
-                LIMIT,
-                AFTER,
-            ],
-        ),
+        )
+        .with_query::<super::positions::PositionsQuery>(),
         action::<market::Bust>(Staff),
         action::<market::Correct>(Staff),
         action::<market::CancelOrders>(Staff),
@@ -276,7 +220,6 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "/admin/v1/books",
             get(super::books::show),
             "getBooks",
-            &[],
         ),
         action::<super::books::CloseBooks>(Staff),
         action::<super::books::ReopenBooks>(Staff),
@@ -305,19 +248,17 @@ fn endpoint<T: ToSchema>(
     path: &'static str,
     handler: MethodRouter<Arc<Admin>>,
     name: &str,
-    query: &[(&str, &str)],
 ) -> Endpoint {
     let mut schemas = Map::new();
     let answer = json!({ "application/json": { "schema": reference::<T>(&mut schemas) } });
     let problem = json!({ "application/problem+json": { "schema": reference::<Problem>(&mut schemas) } });
-    let in_query = query.iter().map(|(name, about)| json!({ "name": name, "in": "query", "description": about, "schema": { "type": "string" } }));
     let in_path = path
         .contains("{id}")
         .then(|| json!({ "name": "id", "in": "path", "required": true, "schema": { "type": "string" } }));
     let mut operation = json!({
         "operationId": name,
         "x-access": access,
-        "parameters": in_query.chain(in_path).collect::<Vec<_>>(),
+        "parameters": Vec::from_iter(in_path),
         "responses": {
             "200": { "description": schemas[&*T::name()]["description"], "content": answer },
             "default": { "description": "the error; after a 504 the outcome is unknown", "content": problem },
@@ -340,7 +281,6 @@ fn action<A: Action>(access: Access) -> Endpoint {
         A::PATH,
         post(perform::<A>),
         &(name[..1].to_lowercase() + &name[1..]),
-        &[],
     );
     endpoint.operation["requestBody"] = body(&reference::<A>(&mut endpoint.schemas));
     let schema = &mut endpoint.schemas[&*name];
@@ -352,6 +292,14 @@ fn action<A: Action>(access: Access) -> Endpoint {
 }
 
 impl Endpoint {
+    /// Adds the parameters of the query that the handler extracts.
+    fn with_query<Q: IntoParams>(mut self) -> Self {
+        let in_query = Q::into_params(|| None).into_iter().map(|parameter| json!(parameter));
+        let in_path = self.operation["parameters"].as_array().into_iter().flatten().cloned();
+        self.operation["parameters"] = in_query.chain(in_path).collect();
+        self
+    }
+
     /// Renames the schema of a list's items. They are also a request of their own, whose schema has a `reason`.
     fn with_items(mut self, field: &str, name: &str) -> Self {
         let list = self.schemas.values_mut().find_map(|schema| schema.get_mut("properties")?.get_mut(field));
@@ -377,6 +325,10 @@ pub fn admin_openapi() -> Value {
         "components": { "securitySchemes": { "operator": { "type": "http", "scheme": "bearer", "description": about } } },
     });
     let mut all = Map::new();
+    // Only parameters refer to these.
+    reference::<Time>(&mut all);
+    reference::<Format>(&mut all);
+    reference::<OrderFilter>(&mut all);
     for Endpoint { path, method, operation, schemas, .. } in endpoints() {
         document["paths"][path][method] = operation;
         for (name, schema) in &schemas {

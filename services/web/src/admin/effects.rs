@@ -6,11 +6,11 @@ use super::actions::Context;
 use super::contract_results::SettleContract;
 use super::reads::answers;
 use super::trades::Trade;
-use crate::api::fields::Fields;
+use crate::api::query::{Query, query};
 use crate::api::{Problem, json};
 use crate::contracts::{ContractInfo, ContractPosition};
 use crate::json::{Decimals, amount};
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use cluster::AdminCommand;
 use exchange_messages::contracts::{ContractState, FinalPrice, Void, WholeEvent};
@@ -27,14 +27,6 @@ use wire::Attachments;
 use wire::operators::OperatorAction;
 
 pub(super) const PREVIEW: &str = "/admin/v1/settlementPreview";
-pub(super) const PREVIEW_PARAMETERS: [(&str, &str); 6] = [
-    ("symbol", "the contract, unless `event` is given"),
-    ("event", "the event, for all of its outcomes"),
-    ("price", "the final price of the contract"),
-    ("winner", "the outcome of the event that gets the cap"),
-    ("noneOfThese", "`true` if no outcome of the event has won"),
-    ("void", "`true` shows the result as void"),
-];
 /// The most positions that are named for one contract.
 const MAX_NAMED: usize = 5;
 
@@ -201,11 +193,28 @@ impl Effects {
     }
 }
 
+query! {
+    PreviewQuery {
+        /// the contract, unless `event` is given
+        symbol: Option<String>,
+        /// the event, for all of its outcomes
+        event: Option<String>,
+        /// the final price of the contract
+        price: Option<String>,
+        /// the outcome of the event that gets the cap
+        winner: Option<String>,
+        /// `true` if no outcome of the event has won
+        none_of_these as "noneOfThese": Option<bool>,
+        /// `true` shows the result as void
+        void: Option<bool>,
+    }
+}
+
 pub(super) async fn preview(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<PreviewQuery>,
 ) -> Result<Response, Problem> {
-    let request = SettleContract::of_query(Fields::of_query(query.as_deref())?)?;
+    let request = SettleContract::from(query);
     let state = admin.app.state();
     let command = request.single(&Context::new(&admin, &state, OperatorAction::default()))?;
     Ok(json(&Effects::of(&state, Some(&command))))

@@ -2,12 +2,13 @@
 
 use super::Admin;
 use super::reads::answers;
-use crate::api::fields::Fields;
+use crate::api::query::{Period, Query, instant, query};
 use crate::api::{Code, Format, Problem, csv, json};
 use crate::json::amount;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use exchange_control::books::When;
 use exchange_control::period_report::{Basis, LatePosting, PeriodRow, Question, Report, Subject};
 use exchange_control::trial_balance::{Asset, Group, Row, TrialBalance};
 use exchange_messages::CurrencyId;
@@ -115,12 +116,28 @@ pub(super) async fn sum(admin: &Admin, groups: Vec<String>, has_shares: bool) ->
     summed.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
-fn read_question(fields: &mut Fields, app: &crate::app::App) -> Result<Question, Problem> {
-    let groups = fields.text("groups")?.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
-    let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
-    let (from, seq) = (fields.time("startTime", app)?, fields.id("seq")?.map(Outbound));
+query! {
+    TrialBalanceQuery {
+        /// prefixes of account names, separated by commas, that each make a group. Other accounts are grouped by their names up to the first colon
+        groups: Option<String>,
+        period: Period,
+        /// in place of `endTime`: the end of this millisecond
+        at: Option<When>,
+        /// the time at which postings count: `log_time`, which is the default, or `value_date`
+        basis: Option<Basis>,
+        /// an earlier report's position of the log, to repeat that report
+        seq: Option<Outbound>,
+        /// the response format; default `json`
+        format: Option<Format>,
+    }
+}
+
+fn question_of(query: &TrialBalanceQuery, app: &crate::app::App) -> Result<Question, Problem> {
+    let groups = query.groups.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
+    let (basis, seq) = (query.basis.unwrap_or_default(), query.seq);
+    let from = instant("startTime", query.period.start, app)?;
     let wrong = |field, detail: &str| Err(Problem::rule(field, Code::InvalidTime, detail));
-    let before = match (fields.time("endTime", app)?, fields.time("at", app)?) {
+    let before = match (instant("endTime", query.period.end, app)?, instant("at", query.at, app)?) {
         (Some(_), Some(_)) => return wrong("at", "give either at or endTime"),
         (None, None) if basis == Basis::ValueDate => {
             return wrong("endTime", "a report by value date needs endTime or at");
@@ -164,19 +181,16 @@ async fn report_of_past(admin: &Admin, question: Question) -> Result<Report, Pro
 
 pub(super) async fn trial_balance(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<TrialBalanceQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let question = read_question(&mut fields, &admin.app)?;
-    let format = fields.word("format", &[("json", Format::Json), ("csv", Format::Csv)])?;
-    fields.finish()?;
+    let question = question_of(&query, &admin.app)?;
     let report = match question {
         Question { from: None, before: None, seq: None, groups, .. } => {
             report_of_present(&admin, groups).await
         }
         question => report_of_past(&admin, question).await?,
     };
-    if matches!(format, Some(Format::Csv)) {
+    if query.format == Some(Format::Csv) {
         let (titles, lines) = report.table_with_subject();
         let records: Vec<BTreeMap<_, _>> =
             lines.into_iter().map(|line| titles.iter().zip(line).collect()).collect();

@@ -2,10 +2,10 @@
 
 use super::Admin;
 use super::actions::{Action, Context, requests};
-use crate::api::fields::Fields;
-use crate::api::wallet::holds::{HoldsPage, Paging};
+use crate::api::query::{Paging, Query, query};
+use crate::api::wallet::holds::HoldsPage;
 use crate::api::{Code, Problem};
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use cluster::AdminCommand;
 use exchange_control::commands;
@@ -34,13 +34,18 @@ impl Action for VoidCustomerHold {
     }
 }
 
+query! {
+    HoldsQuery {
+        /// the account that the holds would pay
+        account: String,
+        paging: Paging,
+    }
+}
+
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(HoldsQuery { account: name, paging }): Query<HoldsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (name, paging) = (Fields::required("account", fields.text("account")?)?, Paging::read(&mut fields)?);
-    fields.finish()?;
     let key = AccountName::key_of(name.as_bytes()).map_err(|_| Problem::of_id("account", &name))?;
     let page = {
         let state = admin.app.state();

@@ -14,6 +14,7 @@
 //! | `control` | the thread that talks to the supervisors |
 //! | `effects` | what a settlement or a bust would do, for those who sign it |
 //! | `reads`, `search`, `trades`, `debts`, `audit` | the data that the page shows |
+//! | `documents` | answers for the command line |
 //! | `description` | the table of endpoints, and OpenAPI |
 
 mod access;
@@ -28,6 +29,7 @@ mod customer_terms;
 mod customers;
 mod debts;
 mod description;
+mod documents;
 mod effects;
 pub(crate) mod finances;
 mod holds;
@@ -55,7 +57,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST};
 use axum::http::uri::Authority;
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -115,7 +117,7 @@ pub(crate) fn router(
         // Signing in and the overview work even if this node's state is stale: cluster health matters most
         // when the exchange is down.
         if ![reads::OVERVIEW, SIGN_IN].contains(&path) {
-            handler = handler.route_layer(from_fn_with_state(Arc::clone(app), guard::require_current));
+            handler = handler.route_layer(from_fn_with_state(Arc::clone(app), require_current));
         }
         endpoints = endpoints.route(path, handler);
     }
@@ -130,6 +132,26 @@ pub(crate) fn router(
         })
         .layer(axum::middleware::from_fn(bodies::read_of_operator))
         .layer(from_fn_with_state(admin, pass)))
+}
+
+/// Rejects requests while this node's state is stale. A read then waits for all that has been acknowledged, at this node
+/// or another, so that an operator sees what she or a customer has just done.
+async fn require_current(
+    State(app): State<Arc<App>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    /// If the loggers confirm nothing this often, the read is served anyway: the state is at most moments old.
+    const ATTEMPTS: usize = 10;
+    guard::check_current(&app, request.method()).await?;
+    if request.method() == Method::GET && app.state().rules.serves_clients() {
+        for _ in 0..ATTEMPTS {
+            if app.consistent_reads.wait(&app).await {
+                break;
+            }
+        }
+    }
+    Ok(next.run(request).await)
 }
 
 async fn index() -> Response {

@@ -4,9 +4,9 @@
 
 use super::Admin;
 use super::sessions::{SIGN_IN_VALIDITY, Session};
-use crate::api::fields::Fields;
+use crate::api::query::{LenientQuery, query};
 use crate::api::{Code, Problem, guard, json};
-use axum::extract::{FromRequestParts, RawQuery, State};
+use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
@@ -17,6 +17,7 @@ use cluster::{
 };
 use exchange_schema::ExchangeSchema;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
+use secrets::SIGN_IN_PREFIX;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
@@ -41,13 +42,6 @@ enum Signing {
     Elsewhere(Option<Session>),
 }
 
-pub(super) const SESSION: (&str, &str) = (
-    "session",
-    "`true` for a token that `signOut` can end. It is valid only at this web node, and until the node restarts",
-);
-/// Domain separation: keeps a sign-in signature from being valid as the signature of an instruction.
-const SIGN_IN_PREFIX: &str = "lockstep sign-in\0";
-
 /// A challenge that lets an operator sign in without sending the private key.
 #[derive(Serialize, ToSchema)]
 pub(super) struct SignIn {
@@ -64,13 +58,18 @@ pub(super) struct SignOut {
     operator: String,
 }
 
+query! {
+    SignInQuery {
+        /// `true` for a token that `signOut` can end. It is valid only at this web node, and until the node restarts
+        session: Option<bool>,
+    }
+}
+
 pub(super) async fn sign_in(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    LenientQuery(query): LenientQuery<SignInQuery>,
 ) -> Result<Response, Problem> {
-    // Earlier releases ignored the query, so unknown parameters are no error.
-    let mut fields = Fields::of_query_where(query.as_deref(), |name| name == SESSION.0)?;
-    let is_session = fields.word(SESSION.0, &[("true", true), ("false", false)])? == Some(true);
+    let is_session = query.session == Some(true);
     // The challenge names the cluster by the instance id that the leading supervisor reports. If none has
     // reported yet, use the configured cluster id, so that operators can still sign in and see the cluster's
     // health.

@@ -1,11 +1,11 @@
 //! The open positions in contracts, for operators.
 
 use super::Admin;
-use crate::api::fields::Fields;
 use crate::api::positions::ContractPositions;
-use crate::api::{PageSize, Problem, instrument, json};
+use crate::api::query::{Limit, Query, query};
+use crate::api::{Problem, instrument, json};
 use crate::contracts::ContractPosition;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use exchange_messages::{AccountId, InstrumentId, ParticipantId};
 use std::sync::Arc;
@@ -13,15 +13,24 @@ use views::history::MAX_SEARCHED;
 
 pub(super) const PATH: &str = "/admin/v1/contracts/positions";
 
+query! {
+    PositionsQuery {
+        /// only those in this contract
+        symbol: Option<String>,
+        /// only those of this participant, by its number
+        participant: Option<u64>,
+        /// the maximum number of results
+        limit: Limit,
+        /// the previous page's `next` cursor
+        after: Option<String>,
+    }
+}
+
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(PositionsQuery { symbol, participant, limit, after }): Query<PositionsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (symbol, participant) = (fields.text("symbol")?, fields.id("participant")?);
     let participant = participant.map(|number| ParticipantId(u32::try_from(number).unwrap_or(u32::MAX)));
-    let (limit, after) = (PageSize::limit(&mut fields)?, fields.text("after")?);
-    fields.finish()?;
     // A cursor names the first position of its page.
     let numbers = after.map(|after| after.split('-').map(str::parse).collect::<Result<Vec<u32>, _>>());
     let first = match numbers.as_ref().map(Result::as_deref) {
@@ -43,7 +52,7 @@ pub(super) async fn list(
             .take_while(|((owner, _), _)| participant.is_none_or(|only| only == *owner));
         for (searched, (&(owner, (account, id)), record)) in (0..).zip(all) {
             let is_asked = wanted.is_none_or(|wanted| wanted == id);
-            if is_asked && records.len() == limit || searched == MAX_SEARCHED {
+            if is_asked && records.len() == limit.get() || searched == MAX_SEARCHED {
                 next = Some(format!("{owner}-{account}-{id}"));
                 break;
             }

@@ -7,16 +7,17 @@ use super::customers::{AccountStatus, Permission, Trading, Verification};
 use super::operator::Operator;
 use super::search::NameSearch;
 use super::submit::summarize;
-use crate::api::account::{self, Account};
-use crate::api::fields::Fields;
+use crate::api::account::{self, Account, MovementsQuery};
 use crate::api::guard::check_rules;
 use crate::api::instrument_list::InstrumentQuery;
 use crate::api::keys::Key;
+use crate::api::orders::OrdersQuery;
+use crate::api::query::{LenientQuery, Paging, Query, query};
 use crate::api::{Code, Problem, json};
 use crate::contracts::ContractState;
 use crate::json::{Decimals, amount};
 use crate::listing::Listing;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, State};
 use axum::response::Response;
 use exchange_control::actions::Names;
 use exchange_control::trial_balance::{self, Group};
@@ -195,12 +196,6 @@ answers! {
     }
 }
 
-/// The parameters `limit` and `before`.
-pub(super) fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
-    let limit = fields.number("limit", 1..=1_000)?.unwrap_or(100);
-    Ok((usize::try_from(limit).unwrap_or(usize::MAX), fields.id("before")?.unwrap_or(u64::MAX)))
-}
-
 /// The alert about contracts whose trading has ended, and whose holders wait for an operator to name the result.
 fn unsettled(state: &ExchangeState) -> Option<String> {
     let ended = state
@@ -288,19 +283,24 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
 
 pub(super) async fn instruments(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    LenientQuery(query): LenientQuery<InstrumentQuery>,
 ) -> Result<Response, Problem> {
-    let (instruments, next) = InstrumentQuery::of_lenient(query.as_deref())?.listings(&admin.app)?;
+    let (instruments, next) = query.listings(&admin.app)?;
     Ok(json(&Instruments { instruments, next }))
+}
+
+query! {
+    AssetsQuery {
+        /// `true` adds up all accounts
+        totals: Option<bool>,
+    }
 }
 
 pub(super) async fn assets(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(AssetsQuery { totals }): Query<AssetsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let has_totals = fields.word("totals", &[("true", true), ("false", false)])?.unwrap_or(false);
-    fields.finish()?;
+    let has_totals = totals == Some(true);
     let report =
         if has_totals { Some(super::finances::sum(&admin, Vec::new(), false).await.0) } else { None };
     let state = admin.app.state();
@@ -340,13 +340,19 @@ impl Participant {
     }
 }
 
+query! {
+    ParticipantsQuery {
+        /// a participant's number, a part of its name, or the whole name of one of its accounts
+        search: Option<String>,
+        paging: Paging,
+    }
+}
+
 pub(super) async fn participants(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(ParticipantsQuery { search, paging }): Query<ParticipantsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let ((limit, before), search) = (page(&mut fields)?, fields.text("search")?.unwrap_or_default());
-    fields.finish()?;
+    let (limit, before, search) = (paging.limit.get(), paging.before(), search.unwrap_or_default());
     let (state, search) = (admin.app.state(), search.trim());
     let names = NameSearch::new(&state, search);
     let exact = [
@@ -405,22 +411,17 @@ fn known_participant(admin: &Admin, id: &str) -> Result<ParticipantId, Problem> 
 pub(super) async fn orders(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<OrdersQuery>,
 ) -> Result<Response, Problem> {
-    crate::api::orders::list_of(
-        &admin.app,
-        None,
-        Owner::Participant(known_participant(&admin, &id)?),
-        query.as_deref(),
-    )
+    crate::api::orders::list_of(&admin.app, None, Owner::Participant(known_participant(&admin, &id)?), query)
 }
 
 pub(super) async fn movements(
     State(admin): State<Arc<Admin>>,
     Path(id): Path<String>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<MovementsQuery>,
 ) -> Result<Response, Problem> {
-    account::movements_of(&admin.app, None, known_participant(&admin, &id)?, query.as_deref())
+    account::movements_of(&admin.app, None, known_participant(&admin, &id)?, query)
 }
 
 pub(super) async fn participant(

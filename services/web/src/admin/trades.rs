@@ -1,12 +1,12 @@
 //! The trades of the day, for operators.
 
 use super::Admin;
-use super::reads::{answers, page};
+use super::reads::answers;
 use super::search::NameSearch;
-use crate::api::fields::Fields;
+use crate::api::query::{Limit, Query, query};
 use crate::api::{Problem, instrument_if_given, json};
 use crate::json::{TradeState, millis, names};
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use exchange_control::actions::Names;
 use exchange_messages::{AccountId, InstrumentId};
@@ -17,15 +17,18 @@ use std::sync::Arc;
 use utoipa::ToSchema;
 use views::ExchangeState;
 
-pub(super) const PARAMETERS: [(&str, &str); 4] = [
-    ("symbol", "only those of this instrument"),
-    (
-        "search",
-        "a trade's id, a symbol, a part of a participant's name, or an account's name or number. Case is ignored",
-    ),
-    super::description::LIMIT,
-    ("before", "the id of a trade"),
-];
+query! {
+    TradesQuery {
+        /// only those of this instrument
+        symbol: Option<String>,
+        /// a trade's id, a symbol, a part of a participant's name, or an account's name or number. Case is ignored
+        search: Option<String>,
+        /// the maximum number of results
+        limit: Limit,
+        /// the id of a trade
+        before: Option<u64>,
+    }
+}
 
 answers! {
     /// The last trades of the day, which can be busted and corrected.
@@ -124,12 +127,9 @@ impl<'a> TradeSearch<'a> {
 
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
-    RawQuery(query): RawQuery,
+    Query(TradesQuery { symbol, search: text, limit, before }): Query<TradesQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let ((limit, before), symbol, text) =
-        (page(&mut fields)?, fields.text("symbol")?, fields.text("search")?);
-    fields.finish()?;
+    let (limit, before) = (limit.get(), before.unwrap_or(u64::MAX));
     let state = admin.app.state();
     let instrument = instrument_if_given(&state, symbol.as_deref())?;
     let mut search = text.as_deref().map(|text| TradeSearch::new(&state, text.trim()));

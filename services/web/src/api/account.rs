@@ -1,15 +1,15 @@
 //! The money, positions and executions of an API key's owner.
 
 use super::errors;
-use super::fields::{Fields, Time};
 use super::guard::Trader;
 use super::list_cursor::List;
 use super::problem::Problem;
+use super::query::{Period, Query, TwoWayPaging, matching, named, query, values};
 use super::reads::charge_search;
-use super::{Cursor, Format, PageSize, csv, history_unavailable, includes_all, instrument_if_given, json};
+use super::{Cursor, Format, csv, history_unavailable, instrument_if_given, json};
 use crate::app::App;
 use crate::json::{Fill, Movement, MovementType, amount};
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use exchange_messages::{AccountId, Money, OrderId, ParticipantId};
@@ -90,19 +90,23 @@ pub(crate) struct Movements {
     pub(crate) next: Option<String>,
 }
 
+query! {
+    ExecutionsQuery {
+        /// only those of this symbol
+        symbol: Option<String>,
+        /// only those of this order
+        order as "orderId": Option<u64>,
+        period: Period,
+        page: TwoWayPaging,
+        /// the response format; default `json`
+        format: Option<Format>,
+    }
+}
+
 /// Lists executions, of any day.
 #[utoipa::path(
     get, path = "/v1/execution", tag = "account", operation_id = "listExecutions",
-    params(
-        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
-        ("orderId" = Option<String>, Query, description = "only those of this order", pattern = "^[0-9]{1,19}$"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-    ),
+    params(ExecutionsQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Executions = "application/json"), (String = "text/csv"))),
         errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
@@ -112,12 +116,12 @@ pub(super) async fn executions(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(query): Query<ExecutionsQuery>,
 ) -> Result<Response, Problem> {
     List::Executions(Owner::Key(trader.session))
-        .check_cursor(&app, trader, &headers, query.as_deref())
+        .check_cursor(&app, trader, &headers, query.page.cursor()?)
         .await?;
-    executions_of(&app, trader, Owner::Key(trader.session), query.as_deref())
+    executions_of(&app, trader, Owner::Key(trader.session), query)
 }
 
 /// The page of an owner's executions that a query asks for.
@@ -125,7 +129,7 @@ pub(super) fn executions_of(
     app: &App,
     trader: Trader,
     owner: Owner,
-    query: Option<&str>,
+    ExecutionsQuery { symbol, order, period, page, format }: ExecutionsQuery,
 ) -> Result<Response, Problem> {
     const COLUMNS: [&str; 11] = [
         "id",
@@ -140,12 +144,8 @@ pub(super) fn executions_of(
         "maker",
         "state",
     ];
-    let mut fields = Fields::of_query(query)?;
-    let (symbol, order) = (fields.text("symbol")?, fields.id("orderId")?.map(OrderId));
-    let period = fields.period(app)?;
-    let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = crate::api::read_cursor(&mut fields)?;
-    fields.finish()?;
+    let (order, period) = (order.map(OrderId), period.range(app)?);
+    let (limit, cursor) = (page.paging.limit.of(format), page.cursor()?);
     let (instrument, log) = {
         let state = app.state();
         let log = state.history.log::<HistoricExecution>(LogKey::Executions(owner));
@@ -172,25 +172,48 @@ pub(super) fn executions_of(
     let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
     charge_search(app, trader, log.records_read());
     let executions = app.show(&records, |(_, record), state| Fill::of_record(record, state));
-    Ok(match format {
+    Ok(match format.unwrap_or_default() {
         Format::Json => json(&Executions { executions, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("executions", &COLUMNS, &executions, next.map(|next| next.to_string())),
     })
 }
 
+/// The value `all` of the parameter `include`.
+#[derive(Clone, Copy)]
+pub(crate) struct All;
+
+const MOVEMENT_TYPES: [(&str, MovementKind); 7] = [
+    ("deposit", MovementKind::Deposit),
+    ("withdrawal", MovementKind::Withdrawal),
+    ("trade", MovementKind::Trade),
+    ("fee", MovementKind::Fee),
+    ("correction", MovementKind::Correction),
+    ("transfer", MovementKind::Transfer),
+    ("settlement", MovementKind::Settlement),
+];
+
+values! {
+    All: matching("^all$"), |fields, name| fields.word(name, &[("all", Self)]);
+    MovementKind: named::<MovementType>(), |fields, name| fields.word(name, &MOVEMENT_TYPES);
+}
+
+query! {
+    MovementsQuery {
+        /// only those of this type
+        kind as "type": Option<MovementKind>,
+        /// if the owner has numbered accounts, `all` adds the accounts opened by name, and uses different ids and cursors
+        include: Option<All>,
+        period: Period,
+        page: TwoWayPaging,
+        /// the response format; default `json`
+        format: Option<Format>,
+    }
+}
+
 /// Lists deposits, withdrawals, transfers, trades, fees and settlements, of any day.
 #[utoipa::path(
     get, path = "/v1/movement", tag = "account", operation_id = "listMovements",
-    params(
-        ("type" = Option<MovementType>, Query, description = "only those of this type"),
-        ("include" = Option<String>, Query, description = "if the owner has numbered accounts, `all` adds the accounts opened by name, and uses different ids and cursors", pattern = "^all$"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-    ),
+    params(MovementsQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Movements = "application/json"), (String = "text/csv"))),
         errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
@@ -200,11 +223,13 @@ pub(super) async fn movements(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(query): Query<MovementsQuery>,
 ) -> Result<Response, Problem> {
     let owner = app.state().ledger.participant_of(trader.session).unwrap_or_default();
-    List::Movements(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
-    movements_of(&app, Some(trader), owner, query.as_deref())
+    List::Movements { owner, has_all: query.include.is_some() }
+        .check_cursor(&app, trader, &headers, query.page.cursor()?)
+        .await?;
+    movements_of(&app, Some(trader), owner, query)
 }
 
 /// Serves a page of a participant's movements. For an operator, `trader` is `None` and all accounts are
@@ -213,26 +238,12 @@ pub(crate) fn movements_of(
     app: &App,
     trader: Option<Trader>,
     owner: ParticipantId,
-    query: Option<&str>,
+    MovementsQuery { kind, include, period, page, format }: MovementsQuery,
 ) -> Result<Response, Problem> {
     const COLUMNS: [&str; 9] =
         ["id", "time", "account", "type", "asset", "amount", "balance", "tradeId", "symbol"];
-    const TYPES: [(&str, MovementKind); 7] = [
-        ("deposit", MovementKind::Deposit),
-        ("withdrawal", MovementKind::Withdrawal),
-        ("trade", MovementKind::Trade),
-        ("fee", MovementKind::Fee),
-        ("correction", MovementKind::Correction),
-        ("transfer", MovementKind::Transfer),
-        ("settlement", MovementKind::Settlement),
-    ];
-    let mut fields = Fields::of_query(query)?;
-    let kind = fields.word("type", &TYPES)?;
-    let period = fields.period(app)?;
-    let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = crate::api::read_cursor(&mut fields)?;
-    let has_all = includes_all(&mut fields)? || trader.is_none();
-    fields.finish()?;
+    let (period, has_all) = (period.range(app)?, include.is_some() || trader.is_none());
+    let (limit, cursor) = (page.paging.limit.of(format), page.cursor()?);
     let state = app.state();
     let (page, searched) = if lists_statement(&state, owner, has_all) {
         let statement = Statement::of(&state.history, owner, true);
@@ -246,7 +257,7 @@ pub(crate) fn movements_of(
     let Page { records, next } = page.map_err(|error| history_unavailable(&error))?;
     charge_search(app, trader, searched);
     let movements = app.show(&records, |(id, record), state| Movement::of(*id, record, state));
-    Ok(match format {
+    Ok(match format.unwrap_or_default() {
         Format::Json => json(&Movements { movements, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("movements", &COLUMNS, &movements, next.map(|next| next.to_string())),
     })

@@ -41,7 +41,7 @@ impl ConsistentReads {
     }
 
     /// Returns whether the state is now known to be current.
-    async fn wait(&self, app: &App) -> bool {
+    pub(crate) async fn wait(&self, app: &App) -> bool {
         let (round, mut verdicts) = (self.barrier.request(), self.verdicts.clone());
         let decided = async { verdicts.wait_for(|verdict| verdict.round >= round).await.ok()?.target };
         let Ok(Some(target)) = timeout(PATIENCE, decided).await else { return false };

@@ -211,17 +211,6 @@ impl Fields {
         }
     }
 
-    /// Reads the half-open period from `startTime` to `endTime`. A missing bound leaves that side unlimited.
-    pub(crate) fn period(&mut self, books: &impl BooksSource) -> Result<Range<Nanos>, Problem> {
-        let start = self.time("startTime", books)?.unwrap_or(Nanos(0));
-        let end = self.time("endTime", books)?.unwrap_or(Nanos(u64::MAX));
-        if start > end {
-            let detail = "startTime is after endTime";
-            return Err(Problem::rule("startTime", Code::InvalidTime, detail));
-        }
-        Ok(start..end)
-    }
-
     /// An optional point in time. A bare date means the start of that day in the books' time zone.
     pub(crate) fn time(
         &mut self,
@@ -416,6 +405,7 @@ pub(crate) fn instant(name: &'static str, when: When, books: &impl BooksSource) 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::query::{Parameters, Period};
 
     fn body(text: &str) -> Fields {
         Fields::of_body(text.as_bytes()).expect("an object")
@@ -493,7 +483,7 @@ mod tests {
     fn times_are_milliseconds_or_iso_and_plausible() {
         let period = |start: &str, end: &str| {
             let mut fields = Fields::of_query(Some(&format!("startTime={start}&endTime={end}")))?;
-            fields.period(&Books::default())
+            Period::take(&mut fields, "")?.range(&Books::default())
         };
         let noon = Nanos(1_798_113_600 * Nanos::SECOND.0);
         for text in [

@@ -56,7 +56,10 @@ impl Payments {
         let (method, url) = (if body.is_some() { "POST" } else { "GET" }, format!("{}/v1/{path}", self.url));
         let unavailable = |why: &str| {
             tracing::warn!("the payment service has not answered {method} {url}: {why}");
-            let detail = "the payment service does not answer: repeat the request, with the same id";
+            let detail = match method {
+                "GET" => "the payment service does not answer: try again later",
+                _ => "the payment service does not answer: repeat the request, with the same id",
+            };
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
                 .with_retry_after(Nanos::SECOND)
         };

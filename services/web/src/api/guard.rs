@@ -10,11 +10,10 @@ use super::wallet::position::catch_up;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
-use axum::extract::{FromRef, FromRequestParts, Request, State};
+use axum::extract::{FromRef, FromRequestParts, Request};
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use exchange_messages::ParticipantId;
 use exchange_messages::keys::{KeyId, Scopes, TokenHash};
@@ -109,7 +108,7 @@ impl Admission {
 /// Fails while this node has not caught up with the cluster, so that clients do not mistake stale data for
 /// current data. A read also waits until the state reflects all earlier responses (read your writes), and a write
 /// must pass [`check_rules`].
-pub(super) async fn check_current(app: &App, method: &Method) -> Result<(), Problem> {
+pub(crate) async fn check_current(app: &App, method: &Method) -> Result<(), Problem> {
     let now = app.clock.now();
     if !app.progress.is_current(now)
         || method == Method::GET && !AnsweredOrders::wait_until_reflected(app).await
@@ -162,14 +161,6 @@ impl Service {
         } else {
             Self::Unknown
         }
-    }
-}
-
-/// Middleware that runs [`check_current`].
-pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    match check_current(&app, request.method()).await {
-        Ok(()) => next.run(request).await,
-        Err(problem) => problem.into_response(),
     }
 }
 

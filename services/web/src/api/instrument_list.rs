@@ -4,15 +4,15 @@
 //! other instruments count from 1, and contracts from `FIRST_CONTRACT`.
 
 use super::fields::Fields;
+use super::instrument;
 use super::problem::Problem;
-use super::{PageSize, instrument};
+use super::query::{Limit, Value, query, values};
 use crate::app::App;
 use crate::contracts::ContractState;
 use crate::listing::Listing;
 use orders::Instrument;
 use serde::Serialize;
-use std::sync::LazyLock;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::{PartialSchema, ToSchema};
 use views::ExchangeState;
 use views::contracts::{Contracts, ListedContract, folded};
 
@@ -44,75 +44,61 @@ pub(crate) enum ContractOrder {
     Expiry,
 }
 
-/// The parameters of a list of instruments.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query, rename_all = "camelCase")]
-pub(crate) struct InstrumentQuery {
-    /// only the newest instrument with this symbol. Only then does a contract show its rules and clarifications
-    #[param(example = "AMZN")]
-    symbol: Option<String>,
-    /// false leaves out delisted instruments
-    include_delisted: Option<bool>,
-    /// true adds the contracts that were settled on earlier days
-    include_removed: Option<bool>,
-    /// only instruments of this kind
-    #[param(inline)]
-    kind: Option<InstrumentKind>,
-    /// only contracts in this state
-    #[param(inline)]
-    state: Option<ContractState>,
-    /// only the outcomes of this event
-    event: Option<String>,
-    /// only contracts of this category
-    category: Option<String>,
-    /// words that must all occur in the symbol, or in a contract's description, event or category. Case and accents are ignored
-    search: Option<String>,
-    /// only contracts, in this order. An entry whose place changes between two pages can be skipped or repeated
-    #[param(inline)]
-    sort: Option<ContractOrder>,
-    /// the maximum number of results. Without it, only contracts are limited, to 1000
-    #[param(value_type = Option<u64>, minimum = 1, maximum = 1000)]
-    limit: Option<usize>,
-    /// the previous page's `next` cursor
-    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
-    after: usize,
+/// The words of a search, without case and accents.
+pub(crate) struct SearchWords(String);
+
+impl SearchWords {
+    fn read(fields: &mut Fields, name: &'static str) -> Result<Option<Self>, Problem> {
+        let words = fields.text(name)?.map(|text| folded(&text));
+        if words.iter().flat_map(|text| text.split_whitespace()).count() > MAX_WORDS {
+            return Err(Problem::field(name, format!("{name} must have at most {MAX_WORDS} words")));
+        }
+        Ok(words.map(Self))
+    }
+}
+
+values! {
+    SearchWords: <String as Value>::schema(), SearchWords::read;
+    InstrumentKind: <Self as PartialSchema>::schema(), |fields, name| fields.word(name, &[("spot", Self::Spot), ("contract", Self::Contract)]);
+    ContractOrder: <Self as PartialSchema>::schema(), |fields, name| fields.word(name, &[("volume", Self::Volume), ("expiry", Self::Expiry)]);
+    ContractState: <Self as PartialSchema>::schema(), |fields, name| fields.word(name, &Self::NAMES);
+}
+
+query! {
+    /// The parameters of a list of instruments.
+    InstrumentQuery {
+        /// only the newest instrument with this symbol. Only then does a contract show its rules and clarifications
+        symbol: Option<String> = "AMZN",
+        /// false leaves out delisted instruments
+        include_delisted as "includeDelisted": Option<bool>,
+        /// true adds the contracts that were settled on earlier days
+        include_removed as "includeRemoved": Option<bool>,
+        /// only instruments of this kind
+        kind: Option<InstrumentKind>,
+        /// only contracts in this state
+        state: Option<ContractState>,
+        /// only the outcomes of this event
+        event: Option<String>,
+        /// only contracts of this category
+        category: Option<String>,
+        /// words that must all occur in the symbol, or in a contract's description, event or category. Case and accents are ignored
+        search: Option<SearchWords>,
+        /// only contracts, in this order. An entry whose place changes between two pages can be skipped or repeated
+        sort: Option<ContractOrder>,
+        /// the maximum number of results. Without it, only contracts are limited, to 1000
+        limit: Limit,
+        /// the previous page's `next` cursor
+        after: Option<u64>,
+    }
 }
 
 impl InstrumentQuery {
-    /// Reads a query and ignores unknown parameters, as earlier releases did in the lists of instruments.
-    pub(crate) fn of_lenient(query: Option<&str>) -> Result<Self, Problem> {
-        static KNOWN: LazyLock<Vec<String>> = LazyLock::new(|| {
-            InstrumentQuery::into_params(|| None).into_iter().map(|parameter| parameter.name).collect()
-        });
-        Self::read(Fields::of_query_where(query, |name| KNOWN.iter().any(|known| known == name))?)
-    }
-
-    pub(super) fn read(mut fields: Fields) -> Result<Self, Problem> {
-        const FLAG: [(&str, bool); 2] = [("true", true), ("false", false)];
-        let kinds = [("spot", InstrumentKind::Spot), ("contract", InstrumentKind::Contract)];
-        let query = Self {
-            symbol: fields.text("symbol")?,
-            include_delisted: fields.word("includeDelisted", &FLAG)?,
-            include_removed: fields.word("includeRemoved", &FLAG)?,
-            kind: fields.word("kind", &kinds)?,
-            state: fields.word("state", &ContractState::NAMES)?,
-            event: fields.text("event")?,
-            category: fields.text("category")?,
-            search: fields.text("search")?.map(|text| folded(&text)),
-            sort: fields
-                .word("sort", &[("volume", ContractOrder::Volume), ("expiry", ContractOrder::Expiry)])?,
-            limit: fields.has("limit").then(|| PageSize::limit(&mut fields)).transpose()?,
-            after: fields.id("after")?.map_or(0, |after| usize::try_from(after).unwrap_or(usize::MAX)),
-        };
-        if query.search.iter().flat_map(|text| text.split_whitespace()).count() > MAX_WORDS {
-            return Err(Problem::field("search", format!("search must have at most {MAX_WORDS} words")));
-        }
-        fields.finish()?;
-        Ok(query)
+    fn after(&self) -> usize {
+        self.after.map_or(0, |after| usize::try_from(after).unwrap_or(usize::MAX))
     }
 
     fn has_words(&self, text: &str) -> bool {
-        self.search.iter().flat_map(|search| search.split_whitespace()).all(|word| text.contains(word))
+        self.search.iter().flat_map(|search| search.0.split_whitespace()).all(|word| text.contains(word))
     }
 
     fn matches_spot(&self, state: &ExchangeState, found: &Instrument) -> bool {
@@ -158,7 +144,7 @@ impl InstrumentQuery {
             .filter(|(_, listed)| self.matches_contract(table, listed))
             .map(key)
             .collect();
-        let end = self.after.saturating_add(self.limit.unwrap_or(MAX_CONTRACTS));
+        let end = self.after().saturating_add(self.limit.0.unwrap_or(MAX_CONTRACTS));
         let next = (end < keys.len()).then(|| end.to_string());
         if next.is_some() {
             keys.select_nth_unstable(end);
@@ -167,7 +153,7 @@ impl InstrumentQuery {
         keys.sort_unstable();
         let page = keys
             .iter()
-            .skip(self.after)
+            .skip(self.after())
             .filter_map(|(_, index)| state.orders.instrument(table.all()[*index].terms.instrument));
         (page.copied().collect(), next)
     }
@@ -183,10 +169,10 @@ impl InstrumentQuery {
         let others = state.orders.instruments().filter(|found| !{ found.terms.instrument }.is_contract());
         let others = (1..)
             .zip(others)
-            .skip(self.after)
+            .skip(self.after())
             .map(|(number, found)| (number, self.matches_spot(state, found).then_some(found)));
         let contracts =
-            self.contracts(table, self.after.saturating_sub(FIRST_CONTRACT - 1)).map(|(index, listed)| {
+            self.contracts(table, self.after().saturating_sub(FIRST_CONTRACT - 1)).map(|(index, listed)| {
                 let found = self
                     .matches_contract(table, listed)
                     .then(|| state.orders.instrument(listed.terms.instrument));
@@ -194,8 +180,8 @@ impl InstrumentQuery {
             });
         let (mut page, mut counted) = (Vec::new(), 0);
         for (searched, (number, found)) in others.chain(contracts).enumerate() {
-            counted += usize::from(found.is_some() && (self.limit.is_some() || number >= FIRST_CONTRACT));
-            if counted > self.limit.unwrap_or(MAX_CONTRACTS)
+            counted += usize::from(found.is_some() && (self.limit.0.is_some() || number >= FIRST_CONTRACT));
+            if counted > self.limit.0.unwrap_or(MAX_CONTRACTS)
                 || self.search.is_some() && searched == MAX_SEARCHED
             {
                 return Ok((page, Some((number - 1).to_string())));
@@ -222,6 +208,7 @@ impl InstrumentQuery {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
+    use crate::api::query::Parameters as _;
     use exchange_messages::InstrumentId;
     use rand::rngs::SmallRng;
     use rand::{RngExt, SeedableRng};
@@ -233,10 +220,8 @@ mod tests {
     fn listed(state: &ExchangeState, query: &str) -> Vec<InstrumentId> {
         let (mut ids, mut after) = (Vec::new(), Some("0".to_owned()));
         while let Some(cursor) = after {
-            let (page, next) = InstrumentQuery::of_lenient(Some(&format!("{query}&after={cursor}")))
-                .unwrap()
-                .page(state)
-                .unwrap();
+            let mut fields = Fields::of_query(Some(&format!("{query}&after={cursor}"))).unwrap();
+            let (page, next) = InstrumentQuery::take(&mut fields, "").unwrap().page(state).unwrap();
             ids.extend(page.iter().map(|found| found.terms.instrument));
             after = next;
         }

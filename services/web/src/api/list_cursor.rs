@@ -10,12 +10,11 @@
 //! record, and a `before` beyond the end skips nothing.
 
 use super::bookmark::Bookmark;
-use super::fields::Fields;
 use super::guard::Trader;
 use super::order_list::FINISHED;
 use super::problem::{Code, Problem};
 use super::wallet::position::catch_up;
-use super::{Cursor, account, includes_all};
+use super::{Cursor, account};
 use crate::app::App;
 use axum::http::{HeaderMap, StatusCode};
 use exchange_messages::ParticipantId;
@@ -28,21 +27,19 @@ use views::wallet::IDS_PER_POSITION;
 pub(super) enum List {
     Orders(Owner),
     Executions(Owner),
-    Movements(ParticipantId),
+    Movements { owner: ParticipantId, has_all: bool },
 }
 
 impl List {
-    /// Fails with `historyLost` if the query's `after` is beyond the end of this list.
+    /// Fails with `historyLost` if the cursor is beyond the end of this list.
     pub(super) async fn check_cursor(
         self,
         app: &App,
         trader: Trader,
         headers: &HeaderMap,
-        query: Option<&str>,
+        cursor: Cursor,
     ) -> Result<(), Problem> {
-        let mut fields = Fields::of_query(query)?;
-        let Cursor::After(after @ 1..) = crate::api::read_cursor(&mut fields)? else { return Ok(()) };
-        let has_all = matches!(self, Self::Movements(_)) && includes_all(&mut fields)?;
+        let Cursor::After(after @ 1..) = cursor else { return Ok(()) };
         // Skip the check if the request has a `Lockstep-Bookmark` header, which detects a restore exactly and
         // has been verified already.
         if Bookmark::of_request(headers)?.is_some() {
@@ -53,21 +50,21 @@ impl List {
         if app.state().last_restore.0 == 0 {
             return Ok(());
         }
-        let end = || self.end(&app.state(), has_all);
+        let end = || self.end(&app.state());
         check_reached(after, end, catch_up(app, trader)).await
     }
 
-    fn end(self, state: &ExchangeState, has_all: bool) -> End {
+    fn end(self, state: &ExchangeState) -> End {
         let history = &state.history;
         match self {
             Self::Orders(owner) => {
                 End::of_records(&history.log::<FinishedOrder>(LogKey::Orders(owner)), FINISHED)
             }
             Self::Executions(owner) => End::LastTradeOf(Box::new(history.log(LogKey::Executions(owner)))),
-            Self::Movements(owner) if account::lists_statement(state, owner, has_all) => {
+            Self::Movements { owner, has_all } if account::lists_statement(state, owner, has_all) => {
                 End::At((state.place.outbound.0 + 1) * IDS_PER_POSITION - 1)
             }
-            Self::Movements(owner) => {
+            Self::Movements { owner, .. } => {
                 End::of_records(&history.log::<AccountMovement>(LogKey::Movements(owner)), 0)
             }
         }
@@ -141,7 +138,7 @@ mod tests {
             let execution = HistoricExecution { trade: TradeId(trade), ..NO_EXECUTION };
             state.borrow_mut().history.push(LogKey::Executions(owner), &execution);
         };
-        let end_of = |list: List| list.end(&state.borrow(), false);
+        let end_of = |list: List| list.end(&state.borrow());
         let unreachable = || ready(Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, "")));
         assert!(end_of(List::Executions(owner)).is_before(1));
         execute(7);
@@ -149,7 +146,7 @@ mod tests {
         for (list, last) in [
             (List::Executions(owner), 7),
             (List::Orders(owner), FINISHED),
-            (List::Movements(ParticipantId(1)), 20_999),
+            (List::Movements { owner: ParticipantId(1), has_all: false }, 20_999),
         ] {
             let end = || end_of(list);
             assert!(check_reached(last, end, unreachable()).await.is_ok(), "{list:?} needs no probe");

@@ -2,18 +2,19 @@
 //! may keep them briefly.
 
 use super::errors;
-use super::fields::{Fields, Time};
 use super::instrument_list::InstrumentQuery;
 use super::problem::Problem;
-use super::{Cursor, PageSize, history_unavailable, instrument, json};
+use super::query::{LenientQuery, Limit, Period, Query, TwoWayPaging, instant, named, query, values};
+use super::{Cursor, history_unavailable, instrument, json};
 use crate::app::App;
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Trade, levels, millis};
 use crate::listing::Listing;
 use crate::ticker::Ticker;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::http::header::{CACHE_CONTROL, HeaderValue};
 use axum::response::Response;
+use exchange_control::books::When;
 use exchange_messages::InstrumentId;
 use market::Candle;
 use serde::Serialize;
@@ -21,7 +22,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
-use utoipa::ToSchema;
+use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
+use utoipa::{PartialSchema, ToSchema};
 use views::history::{HistoricTrade, LogKey, Page};
 use wire::Nanos;
 
@@ -29,12 +31,9 @@ use wire::Nanos;
 /// this many polls, the book is returned anyway.
 const MAX_POLLS: u32 = 20;
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// The most levels of each side in a response, and the default.
-const DEPTH: u64 = 500;
-const DEFAULT_DEPTH: u64 = 100;
-/// The most candles in a response, and the default.
-const MAX_CANDLES: u64 = 1_000;
-const DEFAULT_CANDLES: u64 = 512;
+/// The levels of each side in a response, and the candles, unless the client asks for another number.
+const DEFAULT_DEPTH: usize = 100;
+const DEFAULT_CANDLES: usize = 512;
 
 /// A page of instruments.
 #[derive(Serialize, ToSchema)]
@@ -118,9 +117,8 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
 )]
 pub(super) async fn tickers(
     State(app): State<Arc<App>>,
-    RawQuery(query): RawQuery,
+    Query(query): Query<InstrumentQuery>,
 ) -> Result<Response, Problem> {
-    let query = InstrumentQuery::read(Fields::of_query(query.as_deref())?)?;
     let ((page, next), now) = (query.page(&app.state())?, app.clock.now());
     let tickers = app.show(&page, |instrument, state| Ticker::of(instrument, now, state));
     Ok(public(&Tickers { tickers, next }, CACHE_ONE_SECOND))
@@ -146,19 +144,25 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
 )]
 pub(super) async fn instruments(
     State(app): State<Arc<App>>,
-    RawQuery(query): RawQuery,
+    LenientQuery(query): LenientQuery<InstrumentQuery>,
 ) -> Result<Response, Problem> {
-    let (instruments, next) = InstrumentQuery::of_lenient(query.as_deref())?.listings(&app)?;
+    let (instruments, next) = query.listings(&app)?;
     Ok(public(&Listings { instruments, next }, CACHE_ONE_SECOND))
+}
+
+query! {
+    BookQuery {
+        /// the instrument
+        symbol: String = "AMZN",
+        /// the number of price levels per side
+        depth: Limit<500>,
+    }
 }
 
 /// Shows an order book, aggregated by price level.
 #[utoipa::path(
     get, path = "/v1/marketdata/orderBook/L2", tag = "market data", operation_id = "getBook",
-    params(
-        ("symbol" = String, Query, description = "the instrument", example = "AMZN"),
-        ("depth" = Option<u64>, Query, description = "the number of price levels per side", minimum = 1, maximum = 500),
-    ),
+    params(BookQuery),
     responses(
         (status = 200, description = "the best levels of each side", body = Book),
         errors::UnknownSymbol, errors::CatchingUp,
@@ -166,12 +170,9 @@ pub(super) async fn instruments(
 )]
 pub(super) async fn book(
     State(app): State<Arc<App>>,
-    RawQuery(query): RawQuery,
+    Query(BookQuery { symbol, depth }): Query<BookQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let symbol = Fields::required("symbol", fields.text("symbol")?)?;
-    let depth = usize::try_from(fields.number("depth", 1..=DEPTH)?.unwrap_or(DEFAULT_DEPTH)).unwrap_or(1);
-    fields.finish()?;
+    let depth = depth.0.unwrap_or(DEFAULT_DEPTH);
     for poll in 1.. {
         {
             let state = app.state();
@@ -192,17 +193,19 @@ pub(super) async fn book(
     unreachable!("it returns with the last poll")
 }
 
+query! {
+    TradesQuery {
+        /// the instrument
+        symbol: String = "AMZN",
+        period: Period,
+        page: TwoWayPaging,
+    }
+}
+
 /// Lists trades, of any day.
 #[utoipa::path(
     get, path = "/v1/marketdata/trades", tag = "market data", operation_id = "listTrades",
-    params(
-        ("symbol" = String, Query, description = "the instrument", example = "AMZN"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-    ),
+    params(TradesQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", body = Trades),
         errors::UnknownSymbol, errors::InvalidTimes, errors::CatchingUp,
@@ -210,14 +213,9 @@ pub(super) async fn book(
 )]
 pub(super) async fn trades(
     State(app): State<Arc<App>>,
-    RawQuery(query): RawQuery,
+    Query(TradesQuery { symbol, period, page }): Query<TradesQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let symbol = Fields::required("symbol", fields.text("symbol")?)?;
-    let period = fields.period(&*app)?;
-    let limit = PageSize::limit(&mut fields)?;
-    let cursor = crate::api::read_cursor(&mut fields)?;
-    fields.finish()?;
+    let (period, limit, cursor) = (period.range(&*app)?, page.paging.limit.get(), page.cursor()?);
     let (log, decimals) = {
         let state = app.state();
         let terms = instrument(&state, &symbol)?.terms;
@@ -254,17 +252,27 @@ pub(super) async fn trades(
     Ok(public(&Trades { trades, next }, CACHE_ONE_SECOND))
 }
 
+query! {
+    CandlesQuery {
+        /// the instrument
+        symbol: String = "AMZN",
+        /// the candle interval
+        interval as "resolution": Interval = "1m",
+        /// only candles that begin at or after this time
+        start as "startTime": Option<When>,
+        /// only candles that begin before this time
+        end as "endTime": Option<When>,
+        /// lists the first candles that begin after this time instead of the last ones: 0, or the last `time` that you have
+        after: Option<When>,
+        /// the maximum number of candles, counted from the end; 512 by default
+        limit: Limit,
+    }
+}
+
 /// Lists candles, of any day.
 #[utoipa::path(
     get, path = "/v1/marketdata/candles", tag = "market data", operation_id = "listCandles",
-    params(
-        ("symbol" = String, Query, description = "the instrument", example = "AMZN"),
-        ("resolution" = Stretch, Query, description = "the candle interval", example = "1m"),
-        ("startTime" = Option<Time>, Query, description = "only candles that begin at or after this time"),
-        ("endTime" = Option<Time>, Query, description = "only candles that begin before this time"),
-        ("after" = Option<Time>, Query, description = "lists the first candles that begin after this time instead of the last ones: 0, or the last `time` that you have"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of candles, counted from the end; 512 by default", minimum = 1, maximum = 1000),
-    ),
+    params(CandlesQuery),
     responses(
         (status = 200, description = "the oldest first; the last one may still change", body = Candles),
         errors::UnknownSymbol, errors::InvalidTimes, errors::CatchingUp,
@@ -272,16 +280,10 @@ pub(super) async fn trades(
 )]
 pub(super) async fn candles(
     State(app): State<Arc<App>>,
-    RawQuery(query): RawQuery,
+    Query(CandlesQuery { symbol, interval, start, end, after, limit }): Query<CandlesQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let symbol = Fields::required("symbol", fields.text("symbol")?)?;
-    let interval = Fields::required("resolution", fields.word("resolution", &Interval::names())?)?;
-    let period = fields.period(&*app)?;
-    let limit = fields.number("limit", 1..=MAX_CANDLES)?.unwrap_or(DEFAULT_CANDLES);
-    let limit = usize::try_from(limit).unwrap_or(1);
-    let after = fields.time("after", &*app)?;
-    fields.finish()?;
+    let (period, limit) = (Period { start, end }.range(&*app)?, limit.0.unwrap_or(DEFAULT_CANDLES));
+    let after = instant("after", after, &*app)?;
     let terms = instrument(&app.state(), &symbol)?.terms;
     let candles = match after {
         Some(after) => {
@@ -367,35 +369,19 @@ fn first_candles(
     Ok(candles)
 }
 
-/// The candle interval.
-#[derive(Serialize, ToSchema)]
-#[expect(dead_code, reason = "parameters are read one by one; this is their description")]
-pub(crate) enum Stretch {
-    /// A second.
-    #[serde(rename = "1s")]
-    Second,
-    /// A minute.
-    #[serde(rename = "1m")]
-    Minute,
-    /// Five minutes.
-    #[serde(rename = "5m")]
-    FiveMinutes,
-    /// A quarter of an hour.
-    #[serde(rename = "15m")]
-    FifteenMinutes,
-    /// An hour.
-    #[serde(rename = "1h")]
-    Hour,
-    /// Four hours.
-    #[serde(rename = "4h")]
-    FourHours,
-    /// A day.
-    #[serde(rename = "1d")]
-    Day,
-    /// A week, starting on Monday.
-    #[serde(rename = "1w")]
-    Week,
-    /// A month.
-    #[serde(rename = "1M")]
-    Month,
+/// The schema of [`Interval`].
+pub(crate) struct Stretch;
+
+impl PartialSchema for Stretch {
+    fn schema() -> RefOr<Schema> {
+        let about = "The candle interval. A week starts on Monday, and `1M` is a month.";
+        let names = Some(Interval::ALL.map(Interval::name));
+        ObjectBuilder::new().schema_type(Type::String).description(Some(about)).enum_values(names).into()
+    }
+}
+
+impl ToSchema for Stretch {}
+
+values! {
+    Interval: named::<Stretch>(), |fields, name| fields.word(name, &Interval::names());
 }

@@ -26,13 +26,14 @@ mod json_tree;
 pub(crate) mod keys;
 mod list_cursor;
 mod market;
-mod order_list;
+pub(crate) mod order_list;
 pub(crate) mod orders;
 pub(crate) mod page;
 mod participant;
 pub(crate) mod positions;
 mod preview;
 pub(crate) mod problem;
+pub(crate) mod query;
 mod queue;
 mod reads;
 mod refusals;
@@ -47,6 +48,7 @@ pub use description::{openapi, published_openapi};
 pub(crate) use guard::Trader;
 pub(crate) use orders::BatchResult;
 pub(crate) use problem::{Code, Problem};
+pub(crate) use query::Format;
 pub(crate) use queue::{RequestQueue, Subject};
 
 use crate::app::App;
@@ -63,12 +65,10 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use bookmark::Bookmark;
 use exchange_messages::InstrumentId;
-use fields::Fields;
 use http_common::server::Peer;
 use serde::Serialize;
 use std::io;
 use std::sync::Arc;
-use utoipa::ToSchema;
 use views::ExchangeState;
 use views::wallet::Cursor;
 
@@ -189,70 +189,6 @@ pub(crate) fn json(body: &impl Serialize) -> Response {
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
-}
-
-/// The response format of a list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum Format {
-    /// For programs.
-    Json,
-    /// CSV, with up to 10,000 lines per page. The `Lockstep-Next` header holds the next page's cursor, if
-    /// any.
-    Csv,
-}
-
-/// The page size and output format of a list request.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PageSize {
-    format: Format,
-    limit: usize,
-}
-
-impl PageSize {
-    /// The largest `limit` that a client may request. The defaults for JSON and CSV follow.
-    const MAX: u64 = 1_000;
-    const DEFAULT: u64 = 100;
-    const DEFAULT_LINES: u64 = 10_000;
-
-    fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        let formats = [("json", Format::Json), ("csv", Format::Csv)];
-        let format = fields.word("format", &formats)?.unwrap_or(Format::Json);
-        let default = if format == Format::Csv { Self::DEFAULT_LINES } else { Self::DEFAULT };
-        Ok(Self { format, limit: Self::limit_or(fields, default)? })
-    }
-
-    pub(crate) fn limit(fields: &mut Fields) -> Result<usize, Problem> {
-        Self::limit_or(fields, Self::DEFAULT)
-    }
-
-    fn limit_or(fields: &mut Fields, default: u64) -> Result<usize, Problem> {
-        let limit = fields.number("limit", 1..=Self::MAX)?.unwrap_or(default);
-        Ok(usize::try_from(limit).unwrap_or(usize::MAX))
-    }
-}
-
-/// Reads the parameters `before` and `after`.
-fn read_cursor(fields: &mut Fields) -> Result<Cursor, Problem> {
-    match (fields.id("before")?, fields.id("after")?) {
-        (before, None) => Ok(Cursor::Before(before.unwrap_or(u64::MAX))),
-        (None, Some(after)) => Ok(Cursor::After(after)),
-        (Some(_), Some(_)) => {
-            let detail = "give either after, for the oldest records first, or before, for the newest";
-            Err(Problem::rule("after", Code::InvalidField, detail))
-        }
-    }
-}
-
-/// Whether the query has `include=all`, which selects the entries of both configured and client-opened
-/// accounts.
-pub(crate) fn includes_all(fields: &mut Fields) -> Result<bool, Problem> {
-    Ok(fields.word("include", &[("all", ())])?.is_some())
-}
-
-/// Whether postings cover the deposits, withdrawals and trades of numbered accounts, which `include=transfers` rules out.
-pub(crate) fn includes_all_postings(fields: &mut Fields) -> Result<bool, Problem> {
-    Ok(fields.word("include", &[("all", true), ("transfers", false)])? != Some(false))
 }
 
 /// The response for a failed history read: 410 if retention has removed the data, otherwise 503.

@@ -2,6 +2,7 @@
 //! by end time, followed by the open orders sorted by id. It can be read in either direction.
 
 use super::guard::Trader;
+use super::query::{named, values};
 use super::reads::charge_search;
 use crate::app::App;
 use crate::json::{Order, OrderCopy};
@@ -31,8 +32,9 @@ pub(crate) enum OrderFilter {
     All,
 }
 
-pub(super) const FILTERS: [(&str, OrderFilter); 3] =
-    [("open", OrderFilter::Open), ("closed", OrderFilter::Closed), ("all", OrderFilter::All)];
+values! {
+    OrderFilter: named::<Self>(), |fields, name| fields.word(name, &[("open", Self::Open), ("closed", Self::Closed), ("all", Self::All)]);
+}
 
 /// The orders that a client asks for.
 pub(super) struct OrderQuery {

@@ -5,22 +5,24 @@
 
 use super::entry;
 use super::errors;
-use super::fields::{Fields, Time};
+use super::fields::Fields;
 use super::guard::Trader;
 use super::list_cursor::List;
-use super::order_list::{FILTERS, OrderFilter, OrderQuery};
+use super::order_list::{OrderFilter, OrderQuery};
 use super::preview::Preview;
 use super::problem::{Code, Problem};
+use super::query::{Period, Query, TwoWayPaging, query};
 use super::trading::{self, Answer, Answered, Target};
-use super::{Cursor, Format, PageSize, RequestQueue, csv};
+use super::{Cursor, Format, RequestQueue, csv};
 use crate::app::App;
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Order, millis};
 use axum::body::Bytes;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, State};
 use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use exchange_control::books::When;
 use serde::Serialize;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -263,19 +265,26 @@ pub(super) async fn show_by_client_order_id(
     Ok(super::json(&trading::show(&app, trader, &Target::of_client_order_id(&name)?).await?))
 }
 
+query! {
+    OrdersQuery {
+        /// the status filter; default `open`
+        status: Option<OrderFilter>,
+        /// only those of this symbol
+        symbol: Option<String>,
+        /// only those that were placed at this time or later
+        start as "startTime": Option<When>,
+        /// only those that were placed before this time
+        end as "endTime": Option<When>,
+        page: TwoWayPaging,
+        /// the response format; default `json`
+        format: Option<Format>,
+    }
+}
+
 /// Lists orders.
 #[utoipa::path(
     get, path = "/v1/order", tag = "orders", operation_id = "listOrders",
-    params(
-        ("status" = Option<OrderFilter>, Query, description = "the status filter; default `open`"),
-        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
-        ("startTime" = Option<Time>, Query, description = "only those that were placed at this time or later"),
-        ("endTime" = Option<Time>, Query, description = "only those that were placed before this time"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-    ),
+    params(OrdersQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
         errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
@@ -285,10 +294,12 @@ pub(super) async fn list(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(query): Query<OrdersQuery>,
 ) -> Result<Response, Problem> {
-    List::Orders(Owner::Key(trader.session)).check_cursor(&app, trader, &headers, query.as_deref()).await?;
-    list_of(&app, Some(trader), Owner::Key(trader.session), query.as_deref())
+    List::Orders(Owner::Key(trader.session))
+        .check_cursor(&app, trader, &headers, query.page.cursor()?)
+        .await?;
+    list_of(&app, Some(trader), Owner::Key(trader.session), query)
 }
 
 /// The page of an owner's orders that a query asks for.
@@ -296,7 +307,7 @@ pub(crate) fn list_of(
     app: &App,
     trader: Option<Trader>,
     owner: Owner,
-    query: Option<&str>,
+    OrdersQuery { status, symbol, start, end, page, format }: OrdersQuery,
 ) -> Result<Response, Problem> {
     const COLUMNS: [&str; 15] = [
         "id",
@@ -315,13 +326,8 @@ pub(crate) fn list_of(
         "averagePrice",
         "status",
     ];
-    let mut fields = Fields::of_query(query)?;
-    let filter = fields.word("status", &FILTERS)?.unwrap_or(OrderFilter::Open);
-    let period = fields.period(app)?;
-    let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let cursor = crate::api::read_cursor(&mut fields)?;
-    let symbol = fields.text("symbol")?;
-    fields.finish()?;
+    let (filter, period) = (status.unwrap_or(OrderFilter::Open), Period { start, end }.range(app)?);
+    let (limit, cursor) = (page.paging.limit.of(format), page.cursor()?);
     let instrument = super::instrument_if_given(&app.state(), symbol.as_deref())?;
     let query = OrderQuery { trader, owner, filter, instrument, period, limit };
     let page = match cursor {
@@ -330,7 +336,7 @@ pub(crate) fn list_of(
     };
     let (orders, next) = page.map_err(|error| super::history_unavailable(&error))?;
     let next = next.map(|next| next.to_string());
-    Ok(match format {
+    Ok(match format.unwrap_or_default() {
         Format::Json => super::json(&Orders { orders, next }),
         Format::Csv => {
             let attributes = exchange_messages::attributes::ALL.iter().map(|attribute| attribute.name);
@@ -339,11 +345,18 @@ pub(crate) fn list_of(
     })
 }
 
+query! {
+    CancelAllQuery {
+        /// only those of this symbol
+        symbol: Option<String>,
+    }
+}
+
 /// Cancels all open orders.
 #[utoipa::path(
     delete, path = "/v1/order", tag = "orders", operation_id = "cancelAllOrders",
     params(
-        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
+        CancelAllQuery,
         ("Idempotency-Key" = Option<String>, Header, description = "the request's idempotency key", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
@@ -357,11 +370,8 @@ pub(super) async fn cancel_all(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(CancelAllQuery { symbol }): Query<CancelAllQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let symbol = fields.text("symbol")?;
-    fields.finish()?;
     let key = IdempotencyKey::of_header(&headers)?;
     respond(trading::cancel_all(&app, trader, symbol.as_deref(), key).await)
 }

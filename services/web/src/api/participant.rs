@@ -1,15 +1,14 @@
 //! Participant-wide endpoints: orders and executions across all of a participant's keys and sessions, and its
 //! kill switch.
 
-use super::Format;
-use super::account::Executions;
+use super::account::{Executions, ExecutionsQuery};
 use super::errors;
-use super::fields::{Fields, Time, whole};
+use super::fields::{Fields, whole};
 use super::guard::Trader;
 use super::list_cursor::List;
-use super::order_list::OrderFilter;
-use super::orders::{CancelledAll, Orders};
+use super::orders::{CancelledAll, Orders, OrdersQuery};
 use super::problem::{Code, Problem};
+use super::query::Query;
 use super::trading;
 use crate::app::App;
 use crate::idempotency::IdempotencyKey;
@@ -34,16 +33,7 @@ pub(crate) struct KillSwitch {
 /// Lists the orders of all keys and sessions of the key's participant.
 #[utoipa::path(
     get, path = "/v1/participant/order", tag = "orders", operation_id = "listParticipantOrders",
-    params(
-        ("status" = Option<OrderFilter>, Query, description = "the status filter; default `open`"),
-        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
-        ("startTime" = Option<Time>, Query, description = "only those that were placed at this time or later"),
-        ("endTime" = Option<Time>, Query, description = "only those that were placed before this time"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-    ),
+    params(OrdersQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
         errors::CursorLost, errors::InvalidTimes, errors::NotPermitted, errors::UnknownSymbol, errors::CatchingUp,
@@ -53,26 +43,17 @@ pub(super) async fn list(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(query): Query<OrdersQuery>,
 ) -> Result<Response, Problem> {
     let owner = app.state().whole_owner(trader.session);
-    List::Orders(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
-    super::orders::list_of(&app, Some(trader), owner, query.as_deref())
+    List::Orders(owner).check_cursor(&app, trader, &headers, query.page.cursor()?).await?;
+    super::orders::list_of(&app, Some(trader), owner, query)
 }
 
 /// Lists the executions of all keys and sessions of the key's participant, of any day.
 #[utoipa::path(
     get, path = "/v1/participant/execution", tag = "account", operation_id = "listParticipantExecutions",
-    params(
-        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
-        ("orderId" = Option<String>, Query, description = "only those of this order", pattern = "^[0-9]{1,19}$"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-    ),
+    params(ExecutionsQuery),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Executions = "application/json"), (String = "text/csv"))),
         errors::UnknownSymbol, errors::CursorLost, errors::InvalidTimes, errors::CatchingUp,
@@ -82,11 +63,11 @@ pub(super) async fn executions(
     State(app): State<Arc<App>>,
     trader: Trader,
     headers: HeaderMap,
-    RawQuery(query): RawQuery,
+    Query(query): Query<ExecutionsQuery>,
 ) -> Result<Response, Problem> {
     let owner = app.state().whole_owner(trader.session);
-    List::Executions(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
-    super::account::executions_of(&app, trader, owner, query.as_deref())
+    List::Executions(owner).check_cursor(&app, trader, &headers, query.page.cursor()?).await?;
+    super::account::executions_of(&app, trader, owner, query)
 }
 
 /// Cancels the open orders of all keys and sessions of the key's participant.

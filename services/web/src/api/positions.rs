@@ -1,13 +1,13 @@
 //! The positions in contracts of an API key's owner.
 
-use super::fields::Fields;
 use super::guard::Trader;
 use super::problem::Problem;
+use super::query::{Limit, Paging, Query, matching, query, values};
 use super::reads::charge_search;
-use super::{Format, PageSize, csv, entry, errors, history_unavailable, instrument_if_given, json};
+use super::{Format, csv, entry, errors, history_unavailable, instrument_if_given, json};
 use crate::app::App;
 use crate::contracts::{ClosedPosition, ContractPosition};
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use exchange_messages::{AccountId, InstrumentId};
 use serde::Serialize;
@@ -43,15 +43,30 @@ fn key_of(cursor: u64) -> PositionKey {
     (AccountId((cursor >> u32::BITS) as u32), InstrumentId(cursor as u32))
 }
 
+/// Unlike other cursors, this one can use all 64 bits.
+pub(crate) struct PositionCursor(u64);
+
+values! {
+    PositionCursor: matching("^[0-9]{1,20}$"), |fields, name| Ok(fields.id(name)?.map(Self));
+}
+
+query! {
+    PositionsQuery {
+        /// only those in this contract
+        symbol: Option<String>,
+        /// only those of this account
+        account: Option<String>,
+        /// the maximum number of results
+        limit: Limit,
+        /// the previous page's `next` cursor
+        after: Option<PositionCursor>,
+    }
+}
+
 /// Lists the open positions in contracts.
 #[utoipa::path(
     get, path = "/v1/position", tag = "account", operation_id = "listPositions",
-    params(
-        ("symbol" = Option<String>, Query, description = "only those in this contract"),
-        ("account" = Option<String>, Query, description = "only those of this account"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("after" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,20}$"),
-    ),
+    params(PositionsQuery),
     responses(
         (status = 200, description = "those of all accounts of this key's owner", body = ContractPositions),
         (status = 422, description = "the owner has no such account"),
@@ -61,12 +76,9 @@ fn key_of(cursor: u64) -> PositionKey {
 pub(super) async fn list(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(PositionsQuery { symbol, account, limit, after }): Query<PositionsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (symbol, account) = (fields.text("symbol")?, fields.text("account")?);
-    let (limit, first) = (PageSize::limit(&mut fields)?, key_of(fields.id("after")?.unwrap_or(0)));
-    fields.finish()?;
+    let (limit, first) = (limit.get(), key_of(after.map_or(0, |after| after.0)));
     let (mut records, mut searched, mut next) = (Vec::new(), 0, None);
     {
         let state = app.state();
@@ -89,15 +101,20 @@ pub(super) async fn list(
     Ok(json(&ContractPositions { positions, next }))
 }
 
+query! {
+    ClosedQuery {
+        /// only those in this contract
+        symbol: Option<String>,
+        paging: Paging,
+        /// `csv` for a spreadsheet
+        format: Option<Format>,
+    }
+}
+
 /// Lists what settlements and fills have closed of positions in contracts, with its cost, payment and result.
 #[utoipa::path(
     get, path = "/v1/position/closed", tag = "account", operation_id = "listClosedPositions",
-    params(
-        ("symbol" = Option<String>, Query, description = "only those in this contract"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "`csv` for a spreadsheet"),
-    ),
+    params(ClosedQuery),
     responses(
         (status = 200, description = "those of all accounts of this key's owner, since rules 11", content((ClosedPositions = "application/json"), (String = "text/csv"))),
         errors::UnknownSymbol, errors::CatchingUp,
@@ -106,12 +123,9 @@ pub(super) async fn list(
 pub(super) async fn closed(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(ClosedQuery { symbol, paging, format }): Query<ClosedQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (symbol, before) = (fields.text("symbol")?, fields.id("before")?.unwrap_or(u64::MAX));
-    let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    fields.finish()?;
+    let (limit, before) = (paging.limit.of(format), paging.before());
     let (instrument, log) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
@@ -128,7 +142,7 @@ pub(super) async fn closed(
     charge_search(&app, trader, log.records_read());
     let positions: Vec<_> = app.show(&records, ClosedPosition::of).into_iter().flatten().collect();
     let next = next.map(|next| next.to_string());
-    Ok(match format {
+    Ok(match format.unwrap_or_default() {
         Format::Json => json(&ClosedPositions { positions, next }),
         Format::Csv => csv::response("positions", &ClosedPosition::COLUMNS, &positions, next),
     })

@@ -9,8 +9,10 @@ use super::postings::{self, LedgerUpdate};
 use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
 use crate::api::fields::Fields;
-use crate::api::wallet::position::{check_not_lost, read_history};
-use crate::api::{Code, Problem, Trader, history_unavailable, includes_all_postings, instrument};
+use crate::api::query::Value as _;
+use crate::api::wallet::position::check_not_lost;
+use crate::api::wallet::reads::Included;
+use crate::api::{Code, Problem, Trader, history_unavailable, instrument};
 use crate::app::App;
 use crate::intervals::Interval;
 use crate::json::OrderCopy;
@@ -440,7 +442,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
             if channel == "postings" {
-                has_all = includes_all_postings(&mut fields)?;
+                has_all = Included::read(&mut fields, "include")? != Some(Included::Transfers);
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
             } else if channel == "accounts" {
                 Topic::Accounts(app.state().ledger.participant_of(session).unwrap_or_default())
@@ -471,7 +473,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
             }
         }
     };
-    let history = if topic.is_of_exchange() { read_history(&mut fields)? } else { None };
+    let history = if topic.is_of_exchange() { transit::Token::read(&mut fields, "history")? } else { None };
     fields.finish()?;
     Ok(if listens.is_some() {
         ClientRequest::Subscribe { topic, seen, history, trader, has_all }

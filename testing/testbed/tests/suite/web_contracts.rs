@@ -5,6 +5,7 @@ use crate::operators::Operator;
 use crate::support::web::{HttpClient, Response, WebSocketClient};
 use crate::web_bots::{list, place, with};
 use serde_json::{Value, json};
+use test_support::wait;
 
 const RAIN: &str = "RAIN";
 const QUESTION: &str = "Will it rain in <b>Zürich</b>?";
@@ -140,6 +141,34 @@ fn trade(yes: &HttpClient, no: &HttpClient) -> String {
     path
 }
 
+/// Checks that `balance` and `contract show` get the same from a web node as from a replay of the log. Without a key,
+/// they replay it.
+fn assert_console_agrees(venue: &Venue, desk: &Desk, operator: &Operator) {
+    let run = |line: &str| venue.0.cluster.console(&line.split(' ').collect::<Vec<_>>());
+    let printed =
+        |line: &str| serde_json::from_str::<Value>(&run(&format!("{line} --json")).unwrap()).unwrap();
+    let key = operator.key.display();
+    for (line, path) in [
+        ("balance yes", "balance?account=yes"),
+        ("balance no", "balance?account=no"),
+        ("balance 1", "balance?account=1"),
+        ("contract show RAIN", "contracts?symbol=RAIN"),
+        ("contract show", "contracts"),
+    ] {
+        // A web node that has not heard the loggers in time leaves the answer to the replay.
+        wait::until("the web node answers", || {
+            desk.0[0].get(&format!("/admin/v1/documents/{path}")).status == 200
+        });
+        assert_eq!(printed(&format!("{line} --key {key}")), printed(line), "{line}");
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let stranger = Operator::new("eve", "[]", directory.path());
+    let line = format!("balance yes --key {}", stranger.key.display());
+    wait::until("a web node rejects the key", || {
+        run(&line).is_err_and(|error| format!("{error:#}").contains("--key"))
+    });
+}
+
 fn subscribe(customer: &HttpClient, after: &Value) -> WebSocketClient {
     let mut stream = WebSocketClient::open(customer.address);
     stream.send(&json!({ "subscribe": "positions", "token": customer.token, "after": after }));
@@ -172,6 +201,11 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
     assert_eq!(start["positions"], json!([]));
 
     let cancelled = trade(&yes, &no);
+    for line in ["buy AMZN 7 100", "sell AMZN 3 100", "sell AMZN 5 300", "buy RAIN 4 0.10"] {
+        let words: Vec<_> =
+            ["order"].into_iter().chain(line.split(' ')).chain(["--session", "CLIENT1"]).collect();
+        venue.0.cluster.console(&words).unwrap();
+    }
     let figures = ["quantity", "entryPrice", "markPrice", "cost", "realized", "unrealized"];
     assert_eq!(
         [&yes, &no].map(|customer| fields(&customer.get("/v1/position").body["positions"][0], figures)),
@@ -183,6 +217,8 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
     assert_eq!(yes.get("/v1/position?symbol=SNOW").body["positions"], json!([]));
     assert_eq!(desk.pools("", "rows").unwrap()["balance"], "30.000000");
     assert_eq!(desk.0[0].get("/admin/v1/business").body["currencies"][0]["contractPools"], "30.000000");
+
+    assert_console_agrees(&venue, &desk, &operators[0]);
 
     let settle = |price: &str| json!({ "symbol": RAIN, "price": price });
     assert_eq!(rejected_field(&instruct(&desk.0[0], "contracts/settle", settle("1.01"))), "price");
@@ -201,6 +237,8 @@ fn a_contract_is_listed_traded_settled_by_two_operators_and_stays_in_the_history
     assert_eq!(desk.0[0].get("/admin/v1/approvals").body["approvals"], json!([]));
     let audit = desk.0[0].get("/admin/v1/audit").body.to_string();
     assert!(audit.contains("settle RAIN at 1.00"), "{audit}");
+
+    assert_console_agrees(&venue, &desk, &operators[0]);
 
     let config = venue.0.cluster.configuration().path.clone();
     stream.send(&json!({ "subscribe": "phases" }));

@@ -2,6 +2,8 @@
 //! owner can read, and the public key into the configuration.
 
 use anyhow::{Context, bail, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use cluster::{OperatorSignature, SignedInstruction};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -61,6 +63,12 @@ pub(super) fn sign(signed: &mut SignedInstruction, by: OperatorName, key: &Path)
     let signature = pair.sign(&signed.signed_bytes()).as_ref().to_vec();
     signed.signatures.push(OperatorSignature { by, signature });
     Ok(())
+}
+
+/// Signs a challenge of the administration API, and returns the bearer token. The key itself stays on this host.
+pub fn sign_in_token(key: &Path, challenge: &str) -> anyhow::Result<String> {
+    let signature = read(key)?.sign(format!("{}{challenge}", secrets::SIGN_IN_PREFIX).as_bytes());
+    Ok(format!("{challenge}.{}", BASE64_STANDARD.encode(signature)))
 }
 
 fn read(path: &Path) -> anyhow::Result<Ed25519KeyPair> {

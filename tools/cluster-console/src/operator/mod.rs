@@ -18,7 +18,7 @@ mod parts;
 
 pub use approve::ApproveArgs;
 pub use client::{ExecutedCommand, InstructionClient};
-pub use key::{KeyArgs, make, write_new_key};
+pub use key::{KeyArgs, make, sign_in_token, write_new_key};
 pub use nodes::NodeCommand;
 pub use parts::send_parts;
 

@@ -16,6 +16,11 @@ use std::sync::LazyLock;
 
 static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_string());
 
+/// Get this document
+#[utoipa::path(
+    get, path = "/v1/openapi.json", tag = "Without a token", operation_id = "getOpenApi",
+    responses((status = 200, description = "The document.", body = Object, content_type = "application/json")),
+)]
 async fn show() -> impl IntoResponse {
     ([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache")], DOCUMENT.as_str())
 }
@@ -30,6 +35,7 @@ fn document() -> Value {
          - Errors are `application/problem+json`. After 429, 503 or a lost response, repeat the same request with the same ids.",
         MAX_BODY >> 10
     );
+    let (paths, of_paths) = operations::describe();
     http_common::openapi::for_generators(json!({
         "openapi": "3.1.0",
         "info": {
@@ -39,10 +45,10 @@ fn document() -> Value {
         },
         "servers": [{"url": "/"}],
         "security": [{"token": []}],
-        "paths": operations::paths(),
+        "paths": paths,
         "webhooks": webhooks::webhooks(),
         "components": {
-            "schemas": schemas::schemas(),
+            "schemas": schemas::schemas(of_paths),
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer", "description": "A token from `[callers]` in the service's secrets file."},
             },

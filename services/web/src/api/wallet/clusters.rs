@@ -14,13 +14,14 @@ use crate::answered::AnsweredOrders;
 use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
+use crate::api::json;
 use crate::api::problem::{Code, Problem};
-use crate::api::{PageSize, json};
+use crate::api::query::{Limit, Query, query};
 use crate::app::App;
 use crate::json::millis;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
 use axum::body::Bytes;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, State};
 use axum::response::Response;
 use exchange_messages::batch::{Resolve, ResolveSent};
 use exchange_messages::event::RejectReason;
@@ -84,13 +85,19 @@ pub(crate) struct SentTransfers {
     sent: Vec<SentTransfer>,
 }
 
+query! {
+    SentQuery {
+        /// only what was sent after this position of the log
+        after: Option<Outbound>,
+        /// the maximum number of results
+        limit: Limit,
+    }
+}
+
 /// Lists the money in flight to other clusters through accounts of this key's owner.
 #[utoipa::path(
     get, path = "/v1/wallet/sent", tag = "clusters", operation_id = "listSentMoney",
-    params(
-        ("after" = Option<String>, Query, description = "only what was sent after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-    ),
+    params(SentQuery),
     responses(
         (status = 200, description = "the transfers that are neither posted nor voided", body = SentTransfers),
         errors::CatchingUp,
@@ -99,12 +106,9 @@ pub(crate) struct SentTransfers {
 pub(in crate::api) async fn sent(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(SentQuery { after, limit }): Query<SentQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
-    let limit = PageSize::limit(&mut fields)?;
-    fields.finish()?;
+    let (after, limit) = (after.unwrap_or_default(), limit.get());
     let state = app.state();
     let owner = owner_of(&state, trader);
     let own = state.wallet.sent.sent_after(after).filter(|sent| is_owned(&state, sent.via, owner));

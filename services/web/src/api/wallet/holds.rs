@@ -3,9 +3,9 @@
 use super::answers::{Holds, TransferView};
 use super::position::with_position;
 use super::reads::read_files;
-use crate::api::fields::Fields;
 use crate::api::problem::Problem;
-use crate::api::{PageSize, history_unavailable, json};
+use crate::api::query::Paging;
+use crate::api::{history_unavailable, json};
 use crate::app::App;
 use axum::response::Response;
 use exchange_messages::{AccountId, ParticipantId};
@@ -15,20 +15,6 @@ use views::ExchangeState;
 use views::history::{MAX_SEARCHED, MissingHistory};
 use views::wallet::{DetailsLog, Posting, PostingKind};
 use wire::Outbound;
-
-/// Which page of a list is wanted.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Paging {
-    before: u64,
-    limit: usize,
-}
-
-impl Paging {
-    pub(crate) fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        let limit = PageSize::limit(fields)?;
-        Ok(Self { before: fields.id("before")?.unwrap_or(u64::MAX), limit })
-    }
-}
 
 /// Holds that were copied from the state, so that their details can be read from disk without its lock.
 #[derive(Debug)]
@@ -59,8 +45,8 @@ impl HoldsPage {
         paging: Paging,
     ) -> Result<Self, Problem> {
         let mut holds = Vec::new();
-        for (searched, (number, hold)) in state.wallet.holds.before(owner, paging.before).enumerate() {
-            if holds.len() == paging.limit || searched == MAX_SEARCHED {
+        for (searched, (number, hold)) in state.wallet.holds.before(owner, paging.before()).enumerate() {
+            if holds.len() == paging.limit.get() || searched == MAX_SEARCHED {
                 return Self::new(state, holds, Some(number + 1));
             }
             if hold.kind == PostingKind::Hold && is_of_account(hold, account) {
@@ -72,7 +58,7 @@ impl HoldsPage {
 
     /// A page of the open holds that would pay into `payee`, whoever placed them.
     pub(crate) fn towards(state: &ExchangeState, payee: AccountId, paging: Paging) -> Result<Self, Problem> {
-        let (holds, next) = state.wallet.holds.towards(payee, Outbound(paging.before), paging.limit);
+        let (holds, next) = state.wallet.holds.towards(payee, Outbound(paging.before()), paging.limit.get());
         Self::new(state, holds, next.map(|next| next.0))
     }
 

@@ -9,6 +9,7 @@ use super::{owner_of, requests};
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
+use crate::api::query::Query;
 use crate::api::{errors, json};
 use crate::app::App;
 use axum::body::Bytes;
@@ -93,15 +94,15 @@ struct ImportCurrency {
 pub(in crate::api) async fn check(
     State(app): State<Arc<App>>,
     trader: Trader,
+    Query(freshness): Query<Freshness>,
     RawQuery(query): RawQuery,
     body: Bytes,
 ) -> Result<Response, Problem> {
     // The answer shows which names are taken, which otherwise only an attempt to open them does.
     trader.require(Scopes::TRANSFER)?;
-    let (mut parameters, mut fields) = (Fields::of_query(query.as_deref())?, Fields::of_body(&body)?);
-    let freshness = Freshness::read(&mut parameters)?;
+    let mut fields = Fields::of_body(&body)?;
     let (ids, names) = (list(&mut fields, "transaction_ids")?, list(&mut fields, "accounts")?);
-    parameters.finish().and(fields.finish())?;
+    fields.finish()?;
     let cost = u32::try_from((ids.len() + names.len()) / ITEMS_PER_REQUEST).unwrap_or(u32::MAX);
     app.requests.charge(app.clock.now(), trader.client(), cost);
     // This read is a POST, and only a GET is made consistent before its handler runs.

@@ -8,18 +8,19 @@
 
 use super::answers::is_owned;
 use super::lookup::find_request;
+use super::owner_of;
 use super::position::wait_for_position;
 use super::submit::submit;
-use super::{owner_of, requests};
 use crate::api::errors;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
+use crate::api::query::{Query, query};
 use crate::api::{history_unavailable, json};
 use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
 use axum::body::Bytes;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use exchange_messages::batch::Operations;
@@ -363,13 +364,19 @@ fn posted_entry(
     Ok(Some(Entry::posted(post.id, amount, request)))
 }
 
+query! {
+    EntriesQuery {
+        /// the other cluster
+        cluster: String,
+        /// only those after this position of the log
+        after: Option<Outbound>,
+    }
+}
+
 /// Lists what the transit account of another cluster has posted, credited and returned.
 #[utoipa::path(
     get, path = "/v1/wallet/links/entries", tag = "clusters", operation_id = "listTransitEntries",
-    params(
-        ("cluster" = String, Query, description = "the other cluster"),
-        ("after" = Option<String>, Query, description = "only those after this position of the log", pattern = "^[0-9]{1,19}$"),
-    ),
+    params(EntriesQuery),
     responses(
         (status = 200, description = "the oldest first; none if this key's owner has no such account", body = Entries),
         (status = 503, description = "this node is catching up with the exchange, or lacks history: see Retry-After"),
@@ -378,12 +385,9 @@ fn posted_entry(
 pub(in crate::api) async fn entries(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(EntriesQuery { cluster, after }): Query<EntriesQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let cluster = Fields::required("cluster", fields.text("cluster")?)?;
-    let after = requests::position(&mut fields, "after")?.unwrap_or(0);
-    fields.finish()?;
+    let after = after.map_or(0, |after| after.0);
     let (via, position, log, details) = {
         let state = app.state();
         let owned = ParticipantView(&state, owner_of(&state, trader));

@@ -1,23 +1,33 @@
 //! The parameters of a search by metadata, and the check of a posting against them.
 
 use super::answers::details_of_hold;
-use crate::api::fields::Fields;
 use crate::api::problem::{Code, Problem};
+use crate::api::query::query;
 use crate::app::App;
 use exchange_messages::{AttachmentKind, ParticipantId};
 use std::cell::OnceCell;
 use std::io;
 use views::wallet::{Details, DetailsLog, MetadataEntry, Posting};
 
-/// Reads `metadata_key` and `metadata_value`.
-pub(super) fn read(fields: &mut Fields) -> Result<Option<MetadataEntry>, Problem> {
-    let missing =
-        |name| Err(Problem::rule(name, Code::InvalidField, "give both metadata_key and metadata_value"));
-    match (fields.text("metadata_key")?, fields.text("metadata_value")?) {
-        (Some(key), Some(value)) => Ok(Some(MetadataEntry { key, value })),
-        (None, None) => Ok(None),
-        (None, Some(_)) => missing("metadata_key"),
-        (Some(_), None) => missing("metadata_value"),
+query! {
+    MetadataQuery {
+        /// only those whose metadata has this key, with the value `metadata_value`
+        metadata_key: Option<String>,
+        /// the exact value of `metadata_key`
+        metadata_value: Option<String>,
+    }
+}
+
+impl MetadataQuery {
+    pub(super) fn entry(self) -> Result<Option<MetadataEntry>, Problem> {
+        let missing =
+            |name| Err(Problem::rule(name, Code::InvalidField, "give both metadata_key and metadata_value"));
+        match (self.metadata_key, self.metadata_value) {
+            (Some(key), Some(value)) => Ok(Some(MetadataEntry { key, value })),
+            (None, None) => Ok(None),
+            (None, Some(_)) => missing("metadata_key"),
+            (Some(_), None) => missing("metadata_value"),
+        }
     }
 }
 

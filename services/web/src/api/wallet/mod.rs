@@ -32,7 +32,7 @@ pub(crate) mod position;
 mod prepare;
 pub(crate) mod probes;
 pub(crate) mod problems;
-pub(super) mod reads;
+pub(crate) mod reads;
 mod repeats;
 pub(crate) mod requests;
 mod schemas;

@@ -7,10 +7,10 @@
 
 use super::probes::Probe;
 use super::reads::{PastPoint, own_account};
-use super::{requests, submit};
-use crate::api::fields::Fields;
+use super::submit;
 use crate::api::guard::{Trader, check_rules};
 use crate::api::problem::{Code, Problem};
+use crate::api::query::{matching, query, values};
 use crate::app::App;
 use crate::router::OwnedOperation;
 use axum::http::{HeaderName, StatusCode};
@@ -23,7 +23,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use transit::{Position, Token};
-use utoipa::IntoParams;
 use views::ExchangeState;
 use wire::{Nanos, Outbound};
 
@@ -34,26 +33,19 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const NOTHING_READ: &str = "retry later, or ask another web node";
 
-/// What a read must include.
-#[derive(Clone, Copy, Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct Freshness {
-    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
-    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
-    min_seq: Option<u64>,
+query! {
+    /// What a read must include.
+    #[derive(Clone, Copy, Debug)]
+    Freshness {
+        /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
+        min_seq: Option<Outbound>,
+    }
 }
 
 impl Freshness {
-    pub(crate) fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        Ok(Self { min_seq: requests::position(fields, "min_seq")? })
-    }
-
     /// Also asks for a position that the request names elsewhere.
     pub(crate) fn at_least(self, position: Option<Outbound>) -> Wanted<'static> {
-        Wanted {
-            position: Outbound(self.min_seq.unwrap_or(0)).max(position.unwrap_or_default()),
-            ..Wanted::default()
-        }
+        Wanted { position: self.min_seq.max(position).unwrap_or_default(), ..Wanted::default() }
     }
 }
 
@@ -104,11 +96,12 @@ pub(crate) fn history_of(state: &ExchangeState) -> Option<String> {
     (history != Token(0)).then(|| history.into())
 }
 
-/// Parses the optional field `history`: the token that a client received with a log position, and sends back
-/// when it resumes reading from there.
-pub(crate) fn read_history(fields: &mut Fields) -> Result<Option<Token>, Problem> {
-    let invalid = |_| Problem::field("history", "history must be the 16 digits that came with the position");
-    fields.text("history")?.map(|text| Token::try_from(text.to_string()).map_err(invalid)).transpose()
+values! {
+    // A client receives this token with a log position, and sends it back when it resumes reading from there.
+    Token: matching("^[0-9a-fA-F]{16}$"), |fields, name| {
+        let invalid = |_| Problem::field(name, format!("{name} must be the 16 digits that came with the position"));
+        fields.text(name)?.map(|text| Self::try_from(text).map_err(invalid)).transpose()
+    };
 }
 
 /// Fails if a restore of the cluster has discarded the log position `seq`, from which a client wants to

@@ -4,26 +4,29 @@ use super::answers::{
     Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, amount_of, entry_views,
     posting_views,
 };
-use super::holds::{HoldsPage, Paging};
+use super::holds::HoldsPage;
 use super::lookup::find_with_position;
+use super::metadata::MetadataQuery;
 use super::position::{
-    Freshness, Wanted, catch_up, history_of, read_history, wait_for_position, wait_for_time, with_position,
+    Freshness, Wanted, catch_up, history_of, wait_for_position, wait_for_time, with_position,
 };
 use super::{find_own_account, metadata, owner_of, problems, requests};
 use crate::api::errors;
-use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
+use crate::api::query::{LenientQuery, Limit, Paging, Period, Query, instant, matching, query, values};
 use crate::api::reads::charge_search;
-use crate::api::{Format, PageSize, csv, history_unavailable, includes_all_postings, json};
+use crate::api::{Format, csv, history_unavailable, json};
 use crate::app::App;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, State};
 use axum::response::Response;
+use exchange_control::books::When;
 use exchange_control::period_report::Basis;
 use exchange_messages::{AccountId, ParticipantId};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use transit::Token;
 use views::ExchangeState;
 use views::history::LogKey;
 use views::wallet::{AccountPast, DatedEntry, DatedPast, MetadataEntry, Posting, Statement};
@@ -48,12 +51,22 @@ pub(crate) struct PastPoint {
     pub(super) basis: Basis,
 }
 
+query! {
+    PastQuery {
+        /// the balances at the end of this millisecond
+        at: Option<When>,
+        /// the balances after this position of the log
+        seq: Option<Outbound>,
+        /// the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`
+        basis: Option<Basis>,
+    }
+}
+
 impl PastPoint {
-    /// Reads the parameters `at`, `seq` and `basis`. `None` means that the client wants the current balances.
-    pub(super) fn read(fields: &mut Fields, app: &App) -> Result<Option<Self>, Problem> {
-        let end = fields.time("at", app)?.map(|at| at.saturating_add(Nanos::MILLI));
-        let seq = requests::position(fields, "seq")?.map(Outbound);
-        let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
+    /// `None` means that the client wants the current balances.
+    pub(super) fn of(&PastQuery { at, seq, basis }: &PastQuery, app: &App) -> Result<Option<Self>, Problem> {
+        let end = instant("at", at, app)?.map(|at| at.saturating_add(Nanos::MILLI));
+        let basis = basis.unwrap_or_default();
         if basis == Basis::ValueDate && end.is_none() {
             return Err(Problem::rule(
                 "at",
@@ -122,20 +135,21 @@ pub(super) fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> 
     any.map_or_else(|| find_own_account(state, trader, name), Ok)
 }
 
+query! {
+    AccountsQuery {
+        /// only those whose name has this prefix. A page can then be short or empty: continue while there is a `next`
+        prefix: Option<String>,
+        metadata: MetadataQuery,
+        paging: Paging,
+        past: PastQuery,
+        freshness: Freshness,
+    }
+}
+
 /// Lists the accounts of this key's owner.
 #[utoipa::path(
     get, path = "/v1/wallet/accounts", tag = "wallet", operation_id = "listWalletAccounts",
-    params(
-        ("prefix" = Option<String>, Query, description = "only those whose name has this prefix. A page can then be short or empty: continue while there is a `next`"),
-        ("metadata_key" = Option<String>, Query, description = "only those whose metadata has this key, with the value `metadata_value`"),
-        ("metadata_value" = Option<String>, Query, description = "the exact value of `metadata_key`"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
-        ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
-        Freshness,
-    ),
+    params(AccountsQuery),
     responses(
         (status = 200, description = "the newest first", body = WalletAccounts, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         (status = 422, description = "the time is invalid, or `metadata_key` or `metadata_value` lacks the other"),
@@ -145,14 +159,10 @@ pub(super) fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> 
 pub(in crate::api) async fn accounts(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(AccountsQuery { prefix, metadata, paging, past, freshness }): Query<AccountsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let limit = PageSize::limit(&mut fields)?;
-    let before = fields.id("before")?.unwrap_or(u64::MAX);
-    let (prefix, entry) = (fields.text("prefix")?.unwrap_or_default(), metadata::read(&mut fields)?);
-    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
-    fields.finish()?;
+    let (limit, before, moment) = (paging.limit.get(), paging.before(), PastPoint::of(&past, &app)?);
+    let (prefix, entry) = (prefix.unwrap_or_default(), metadata.entry()?);
     let owner = owner_of(&*app.read(trader, Wanted { moment, ..freshness.into() }).await?, trader);
     let (page, next) = find_accounts(&app, trader, owner, (&prefix, entry.as_ref()), before, limit).await;
     let (accounts, position) = match moment {
@@ -211,16 +221,17 @@ async fn find_accounts(
     (page, Some(before))
 }
 
+query! {
+    AccountQuery {
+        past: PastQuery,
+        freshness: Freshness,
+    }
+}
+
 /// Shows an account, at present or at a past moment.
 #[utoipa::path(
     get, path = "/v1/wallet/accounts/{account}", tag = "wallet", operation_id = "getWalletAccount",
-    params(
-        ("account" = String, Path, description = "the account's name"),
-        ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
-        ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
-        Freshness,
-    ),
+    params(("account" = String, Path, description = "the account's name"), AccountQuery),
     responses(
         (status = 200, description = "the account", body = WalletAccount, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         (status = 422, description = "an invalid time, or an account whose past is in /v1/movement"),
@@ -231,11 +242,9 @@ pub(in crate::api) async fn account(
     State(app): State<Arc<App>>,
     trader: Trader,
     Path(name): Path<String>,
-    RawQuery(query): RawQuery,
+    Query(AccountQuery { past, freshness }): Query<AccountQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
-    fields.finish()?;
+    let moment = PastPoint::of(&past, &app)?;
     let (account, moment) = {
         let state = app.read(trader, Wanted { moment, accounts: &[Some(&name)], ..freshness.into() }).await?;
         match (own_account(&state, trader, &name), moment) {
@@ -258,20 +267,24 @@ fn owner_of_postings(state: &ExchangeState, account: AccountId) -> Result<Partic
     })
 }
 
+query! {
+    HistoryQuery {
+        period: Period,
+        paging: Paging,
+        /// the response format; default `json`
+        format: Option<Format>,
+        /// only the postings up to this position of the log
+        seq: Option<Outbound>,
+        /// the time by which postings are selected and ordered: `log_time`, which is the default, or `value_date`. With `value_date`, each has the running `balance` in place of `available` and `withheld`, and a `value_date` only if that counts
+        basis: Option<Basis>,
+        freshness: Freshness,
+    }
+}
+
 /// Lists the changes of an account's balances.
 #[utoipa::path(
     get, path = "/v1/wallet/accounts/{account}/history", tag = "wallet", operation_id = "listWalletHistory",
-    params(
-        ("account" = String, Path, description = "the account's name"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        ("format" = Option<Format>, Query, description = "the response format; default `json`"),
-        ("seq" = Option<String>, Query, description = "only the postings up to this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time by which postings are selected and ordered: `log_time`, which is the default, or `value_date`. With `value_date`, each has the running `balance` in place of `available` and `withheld`, and a `value_date` only if that counts"),
-        Freshness,
-    ),
+    params(("account" = String, Path, description = "the account's name"), HistoryQuery),
     responses(
         (status = 200, description = "the newest first", content((Postings = "application/json"), (String = "text/csv")), headers(("Lockstep-Next" = String, description = "the next page's cursor, if a CSV response has more pages"), ("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         (status = 422, description = "invalid times, or an account whose past is in /v1/movement"),
@@ -282,16 +295,10 @@ pub(in crate::api) async fn history(
     State(app): State<Arc<App>>,
     trader: Trader,
     Path(name): Path<String>,
-    RawQuery(query): RawQuery,
+    Query(HistoryQuery { period, paging, format, seq, basis, freshness }): Query<HistoryQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let period = fields.period(&*app)?;
-    let PageSize { format, limit } = PageSize::read(&mut fields)?;
-    let before = fields.id("before")?.unwrap_or(u64::MAX);
-    let seq = requests::position(&mut fields, "seq")?.map(Outbound);
-    let basis = fields.word("basis", &Basis::NAMED)?.unwrap_or_default();
-    let freshness = Freshness::read(&mut fields)?;
-    fields.finish()?;
+    let (period, basis) = (period.range(&*app)?, basis.unwrap_or_default());
+    let (limit, before) = (paging.limit.of(format), paging.before());
     let (account, owner, moved_to, position) = {
         let state = app.read(trader, Wanted { accounts: &[Some(&name)], ..freshness.at_least(seq) }).await?;
         let account = own_account(&state, trader, &name)?;
@@ -306,7 +313,7 @@ pub(in crate::api) async fn history(
     })
     .await?;
     let next = next.map(|next| next.to_string());
-    let answer = match format {
+    let answer = match format.unwrap_or_default() {
         Format::Json => json(&Postings { postings, next, history: None, moved_to }),
         Format::Csv => {
             let rows: Vec<_> = postings.iter().map(PostingView::csv_row).collect();
@@ -370,24 +377,49 @@ impl HistoryPage {
     }
 }
 
+/// Which postings a list or a channel has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Included {
+    All,
+    /// Not the deposits, withdrawals and trades of numbered accounts.
+    Transfers,
+}
+
+pub(crate) struct ReferenceText(String);
+
+values! {
+    Included: matching("^(all|transfers)$"), |fields, name| fields.word(name, &[("all", Self::All), ("transfers", Self::Transfers)]);
+    ReferenceText: matching(r"^[^\x00-\x1f\x7f-\x9f]{1,128}$"), |fields, name| Ok(fields.text(name)?.map(Self));
+}
+
+query! {
+    PostingsQuery {
+        /// only those after this position of the log
+        after: Option<Outbound>,
+        period: Period,
+        /// only those of this account
+        account: Option<String>,
+        /// only those of up to 32 accounts, whose names are separated by commas. With `account`, that account is one more
+        accounts: Option<String>,
+        /// only those with this code
+        code: Option<u16>,
+        /// only those with this reference
+        reference: Option<ReferenceText>,
+        metadata: MetadataQuery,
+        /// `transfers` leaves out the deposits, withdrawals and trades of numbered accounts; default `all`
+        include: Option<Included>,
+        /// the approximate page size; postings with the same `seq` stay on one page
+        limit: Limit,
+        freshness: Freshness,
+        /// the `history` of the page or message that `after` is from
+        history: Option<Token>,
+    }
+}
+
 /// Lists or searches the changes of all accounts of this key's owner, in the order of the log.
 #[utoipa::path(
     get, path = "/v1/wallet/postings", tag = "wallet", operation_id = "listWalletPostings",
-    params(
-        ("after" = Option<String>, Query, description = "only those after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("startTime" = Option<Time>, Query, description = "the start of the period, inclusive"),
-        ("endTime" = Option<Time>, Query, description = "the end of the period, exclusive"),
-        ("account" = Option<String>, Query, description = "only those of this account"),
-        ("accounts" = Option<String>, Query, description = "only those of up to 32 accounts, whose names are separated by commas. With `account`, that account is one more"),
-        ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
-        ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
-        ("metadata_key" = Option<String>, Query, description = "only those whose metadata has this key, with the value `metadata_value`"),
-        ("metadata_value" = Option<String>, Query, description = "the exact value of `metadata_key`"),
-        ("include" = Option<String>, Query, description = "`transfers` leaves out the deposits, withdrawals and trades of numbered accounts; default `all`", pattern = "^(all|transfers)$"),
-        ("limit" = Option<u64>, Query, description = "the approximate page size; postings with the same `seq` stay on one page", minimum = 1, maximum = 1000),
-        Freshness,
-        ("history" = Option<String>, Query, description = "the `history` of the page or message that `after` is from", pattern = "^[0-9a-fA-F]{16}$"),
-    ),
+    params(PostingsQuery),
     responses(
         (status = 200, description = "oldest first; pass `next` as `after`, even if the page is empty", body = Postings, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         (status = 409, description = "the position was lost in a restore"),
@@ -398,19 +430,17 @@ impl HistoryPage {
 pub(in crate::api) async fn postings(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(query): Query<PostingsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
-    let (limit, period) = (PageSize::limit(&mut fields)?, fields.period(&*app)?);
-    let code = fields.number("code", 0..=u16::MAX.into())?;
-    let reference =
-        fields.text("reference")?.map(requests::reference).transpose()?.map(|reference| reference.bytes);
-    let entry = metadata::read(&mut fields)?;
-    let has_all =
-        includes_all_postings(&mut fields)? && code.is_none() && reference.is_none() && entry.is_none();
-    let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
-    let listed = fields.text("accounts")?;
+    let PostingsQuery { account: name, accounts: listed, code, freshness, history: read_in, .. } = query;
+    let (after, limit, period) =
+        (query.after.unwrap_or_default(), query.limit.get(), query.period.range(&*app)?);
+    let reference = query.reference.map(|text| requests::reference(text.0)).transpose()?.map(|it| it.bytes);
+    let entry = query.metadata.entry()?;
+    let has_all = query.include != Some(Included::Transfers)
+        && code.is_none()
+        && reference.is_none()
+        && entry.is_none();
     let names: Vec<_> =
         listed.iter().flat_map(|list| list.split(',')).chain(name.as_deref()).map(Some).collect();
     if names.len() > MAX_LISTED_ACCOUNTS {
@@ -419,8 +449,6 @@ pub(in crate::api) async fn postings(
             format!("name at most {MAX_LISTED_ACCOUNTS} accounts at a time"),
         ));
     }
-    let read_in = read_history(&mut fields)?;
-    fields.finish()?;
     let (statement, (index, by_metadata, owner), (accounts, past), position, history) = {
         let wanted = Wanted { accounts: &names, resumed: Some((after.0, read_in)), ..freshness.into() };
         let state = app.read(trader, wanted).await?;
@@ -455,7 +483,7 @@ pub(in crate::api) async fn postings(
         let index = index.or_else(|| by_metadata?.covering(&statement.postings, after));
         let matches = |posting: &Posting| {
             posting.changes_account()
-                && code.is_none_or(|code| u64::from(posting.code) == code)
+                && code.is_none_or(|code| { posting.code } == code)
                 && reference.is_none_or(|reference| posting.reference == reference)
                 && is_of_account(posting.account)
                 && filter.as_ref().is_none_or(|filter| filter.matches(posting))
@@ -492,10 +520,8 @@ pub(in crate::api) async fn transfer(
     State(app): State<Arc<App>>,
     trader: Trader,
     Path(asked): Path<String>,
-    RawQuery(query): RawQuery,
+    LenientQuery(freshness): LenientQuery<Freshness>,
 ) -> Result<Response, Problem> {
-    // Unknown parameters are ignored here for backward compatibility.
-    let freshness = Freshness::read(&mut Fields::of_query(query.as_deref())?)?;
     let id = requests::id("transaction_id", &asked).map_err(|_| problems::unknown_transfer())?;
     let owner = owner_of(&*app.read(trader, freshness.into()).await?, trader);
     let (mut known, mut position) = find_with_position(&app, owner, id)?;
@@ -509,16 +535,21 @@ pub(in crate::api) async fn transfer(
     Ok(with_position(view.map(|view| json(&view)), position))
 }
 
+query! {
+    HoldsQuery {
+        /// only those from this account, or for it
+        account: Option<String>,
+        /// list this account's incoming holds instead. They carry the payers' ids, and a group stays on one page
+        to_account: Option<String>,
+        paging: Paging,
+        freshness: Freshness,
+    }
+}
+
 /// Lists the open holds that this key's owner has placed, or those towards one of its accounts.
 #[utoipa::path(
     get, path = "/v1/wallet/holds", tag = "wallet", operation_id = "listHolds",
-    params(
-        ("account" = Option<String>, Query, description = "only those from this account, or for it"),
-        ("to_account" = Option<String>, Query, description = "list this account's incoming holds instead. They carry the payers' ids, and a group stays on one page"),
-        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
-        ("before" = Option<String>, Query, description = "the previous page's `next` cursor", pattern = "^[0-9]{1,19}$"),
-        Freshness,
-    ),
+    params(HoldsQuery),
     responses(
         (status = 200, description = "the newest first; `next` may follow an empty page", body = Holds, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         errors::UnknownAccount, errors::PositionNotReached,
@@ -527,13 +558,8 @@ pub(in crate::api) async fn transfer(
 pub(in crate::api) async fn holds(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(HoldsQuery { account: name, to_account: payee, paging, freshness }): Query<HoldsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let paging = Paging::read(&mut fields)?;
-    let (name, payee) = (fields.text("account")?, fields.text("to_account")?);
-    let freshness = Freshness::read(&mut fields)?;
-    fields.finish()?;
     let (page, reader) = {
         let state = app
             .read(trader, Wanted { accounts: &[name.as_deref(), payee.as_deref()], ..freshness.into() })

@@ -490,7 +490,7 @@ fn limits(state: &ExchangeState, id: ClOrdId, body: schemas::LimitsOf) -> Result
 }
 
 /// Reads an optional field that holds a log position.
-pub(super) fn position(fields: &mut Fields, name: &'static str) -> Result<Option<u64>, Problem> {
+pub(crate) fn position(fields: &mut Fields, name: &'static str) -> Result<Option<u64>, Problem> {
     let wrong = || Problem::field(name, format!("{name} must be the `seq` of an answer, in digits"));
     fields.text(name)?.map(|digits| whole(&digits).ok_or_else(wrong)).transpose()
 }

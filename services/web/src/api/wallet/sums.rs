@@ -3,14 +3,14 @@
 use super::answers::{amount_of, code};
 use super::owner_of;
 use super::position::{Freshness, Wanted, with_position};
-use super::reads::{PastPoint, read_files};
-use crate::api::fields::{Fields, Time};
+use super::reads::{PastPoint, PastQuery, read_files};
 use crate::api::guard::Trader;
 use crate::api::problem::Problem;
+use crate::api::query::{Query, query};
 use crate::api::reads::charge_search;
 use crate::api::{errors, json};
 use crate::app::App;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use exchange_control::trial_balance::Sums;
 use exchange_messages::{CurrencyId, Money, ParticipantId};
@@ -49,16 +49,19 @@ struct WalletSum {
     accounts: i64,
 }
 
+query! {
+    SumsQuery {
+        /// only the accounts whose name has this prefix
+        prefix: Option<String>,
+        past: PastQuery,
+        freshness: Freshness,
+    }
+}
+
 /// Sums the balances of named accounts at one position of the log: the owner's, or for a custodian everybody's.
 #[utoipa::path(
     get, path = "/v1/wallet/sums", tag = "wallet", operation_id = "getWalletSums",
-    params(
-        ("prefix" = Option<String>, Query, description = "only the accounts whose name has this prefix"),
-        ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
-        ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("basis" = Option<String>, Query, pattern = "^(log_time|value_date)$", description = "the time at which postings count: `log_time`, which is the default, or `value_date`, which needs `at`"),
-        Freshness,
-    ),
+    params(SumsQuery),
     responses(
         (status = 200, description = "the sums", body = WalletSums, headers(("Lockstep-Seq" = String, description = "the log position that the response reflects"))),
         (status = 422, description = "the time is invalid"),
@@ -68,12 +71,9 @@ struct WalletSum {
 pub(in crate::api) async fn sums(
     State(app): State<Arc<App>>,
     trader: Trader,
-    RawQuery(query): RawQuery,
+    Query(SumsQuery { prefix, past, freshness }): Query<SumsQuery>,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let prefix = fields.text("prefix")?.unwrap_or_default().to_string();
-    let (moment, freshness) = (PastPoint::read(&mut fields, &app)?, Freshness::read(&mut fields)?);
-    fields.finish()?;
+    let (prefix, moment) = (prefix.unwrap_or_default(), PastPoint::of(&past, &app)?);
     let owner = {
         let state = app.read(trader, Wanted { moment, ..freshness.into() }).await?;
         Some(owner_of(&state, trader)).filter(|owner| !state.wallet.custodians.contains(owner))

@@ -11,11 +11,11 @@ use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Html, html};
 use std::fmt::Display;
 
-/// Security headers that forbid scripts, third-party resources and framing.
+/// Security headers that forbid inline scripts, third-party resources and framing.
 const SECURITY: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+        "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
     ),
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (REFERRER_POLICY, "no-referrer"),

@@ -1,10 +1,11 @@
-//! Web pages for payment staff, served on a separate listener. They are rendered on the server and use no
-//! JavaScript.
+//! Web pages for payment staff, served on a separate listener. They are rendered on the server, and work
+//! without JavaScript.
 //!
 //! | file | job |
 //! |---|---|
 //! | `access` | roles, passwords, sessions and login throttling |
 //! | `html`, `style.css`, `words` | layout, and plain-language descriptions of a payment's steps |
+//! | `freshness` | the warning that a page may be out of date, which is the only script |
 //! | `action`, `submission`, `rejection` | what all forms share: rendering, acting once, and keeping a failed form |
 //! | `payments`, `story`, `summary` | search, slow payments, and one payment's history and state |
 //! | `orders`, `held` | refunding an order, and releasing and listing held money |
@@ -23,6 +24,7 @@
 pub mod access;
 mod action;
 mod decisions;
+mod freshness;
 mod held;
 mod html;
 mod mismatches;
@@ -166,6 +168,8 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/acceptance.csv", get(reports::acceptance_file))
         .route("/login", get(login_page).post(log_in))
         .route("/logout", post(log_out))
+        .route("/freshness", get(freshness::check))
+        .route(freshness::SCRIPT_PATH, get(freshness::script))
         .route("/style.css", get(html::style))
         .fallback(|| async { error_page(StatusCode::NOT_FOUND, "Not found", "There is no such page.") })
         .with_state(pages);
@@ -255,6 +259,7 @@ impl Visitor {
     fn page(&self, title: &str, here: &str, content: &Html) -> Response {
         let content = html! {
             p.muted.age { "As of " (payments::moment(self.arrived_at)) ". " a href=(self.path) { "Reload" } }
+            (freshness::warning())
             @if let Some(reason) = self.rejected.as_deref().and_then(Rejected::take_reason) { (alert(reason)) }
             @if let Some(obstacle) = &self.obstacle {
                 (alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}.")))

@@ -235,7 +235,8 @@ impl World {
     fn page(&self, session: &str, path: &str) -> Answer {
         let answer = send(&self.staff, "GET", path, session, "").unwrap();
         let is_page = answer.header("content-type").is_some_and(|kind| kind.starts_with("text/html"));
-        assert!(!is_page || !answer.body.contains("<script"), "{path} runs a script: {}", answer.body);
+        let others = answer.body.replace(r#"<script type="module" src="/freshness.js">"#, "");
+        assert!(!is_page || !others.contains("<script"), "{path} runs a script: {}", answer.body);
         answer
     }
 

@@ -113,3 +113,6 @@ export const orderType = (type: string) => TYPES[type as keyof typeof TYPES] ?? 
 
 /** A value of the API such as `partiallyFilled`, in words. */
 export const words = (value: string) => value.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+
+/** Replaces the timestamps in one of the exchange's descriptions, which are in UTC and have nanoseconds, by local times. */
+export const withLocalTimes = (text: string) => text.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z/g, (time) => dateTime(Date.parse(time)));

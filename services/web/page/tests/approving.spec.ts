@@ -78,7 +78,6 @@ test('both operators see who gets how much, and an amount is never guessed', asy
   await approve(/VOTE/, [/Who wins\? – BoResultYes.*ada3 Yes3.00 USD.*Who wins\? – AlResultNo/]);
 
   await trade('BTC-USD', '50000', '0.5');
-  const [{ id }] = (await admin('trades')).trades;
   await go(page, 'Trades');
   for (const [text, count] of [['nobody', 0], ['BOB', 3], ['snow', 1]] as const) {
     await page.getByLabel('Search').fill(text);
@@ -86,6 +85,8 @@ test('both operators see who gets how much, and an amount is never guessed', asy
     await expect(row(page, 'Trades of the day')).toHaveCount(count);
   }
   await expect(row(page, 'Trades of the day').getByRole('button'), "a contract's trade cannot be busted").toHaveCount(0);
+  // The page has shown this trade by now, so its web node has it.
+  const [{ id }] = (await call(`${address}/admin/v1/trades?symbol=BTC-USD`, keys[0])).trades;
   await page.getByLabel('Search').fill(id);
   await expect(row(page, 'Trades of the day')).toHaveText([/BTC-USD/]);
   await instruct(page, `Bust trade ${id}`);

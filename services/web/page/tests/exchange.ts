@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addressOf, LOCKSTEP } from './demo';
 import { checkContrast, checkLayout } from './look';
+import { staffTable } from './payments';
 
 export interface Exchange {
   /** The payment service uses the first. The second has a process of its own. */
@@ -23,6 +24,8 @@ export interface Exchange {
   admin: (path: string, body?: object) => Promise<any>;
   /** Starts the payment service and the sandbox, and returns the address of the sandbox. */
   startPayments: () => Promise<string>;
+  /** The URL of the payment service's staff pages, once it is started. */
+  staff: string;
 }
 
 interface WebNode {
@@ -69,7 +72,7 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
     };
 
     run('init', '--wallet', '--shape', shape);
-    const [address, api, admin, payments, sandbox] = await freeAddresses(5);
+    const [address, api, admin, payments, sandbox, staff] = await freeAddresses(6);
     const operators = [ALL_PERMISSIONS, ALL_PERMISSIONS, ['signup'], ['market']].map((may, at) => {
       const name = `operator-${at + 1}`;
       const key = /^key = .*$/m.exec(run('operator', name, '--key', `${name}.key`))?.[0];
@@ -124,10 +127,11 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
           await admin('accounts/status', { account, status: 'open', overdraft: true });
         }
         run('ledger-rights', '1', '--custody', '--by', 'operator-1', '--key', 'operator-1.key', '--why', 'it pays customers out', '--yes');
-        write('secrets.toml', `provider_key = "sandbox-key"\nwebhook_secrets = ["sandbox-webhook-secret"]\nwallet_token = "${walletToken}"\ncallers = { web = "${callerToken}" }`);
+        write('secrets.toml', `provider_key = "sandbox-key"\nwebhook_secrets = ["sandbox-webhook-secret"]\nwallet_token = "${walletToken}"\ncallers = { web = "${callerToken}" }\n${staffTable()}`);
         write(
           'payments.toml',
           `listen = "${payments}"
+          staff = "${staff}"
           url = "http://${payments}"
           database = "payments.db"
           secrets = "secrets.toml"
@@ -137,10 +141,10 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
         );
         start('sandbox', 'payments', 'sandbox', '--listen', sandbox!, '--webhook-url', `http://${payments}/v1/webhooks/sandbox`);
         start('payments', 'payments', 'serve');
-        for (const server of [sandbox, payments]) await expect(() => fetch(`http://${server}/`)).toPass({ timeout: 60_000 });
+        for (const server of [sandbox, payments, staff]) await expect(() => fetch(`http://${server}/`)).toPass({ timeout: 60_000 });
         return `http://${sandbox}`;
       };
-      await use({ nodes, keys, signupKey, marketKey, admin, startPayments });
+      await use({ nodes, keys, signupKey, marketKey, admin, startPayments, staff: `http://${staff}` });
     } finally {
       for (const [child, ended] of running) {
         child.kill('SIGINT');

@@ -102,6 +102,7 @@ test("each of the operators' forms acts once", async ({ page, exchange }) => {
   const [ada, bob] = (await openMarket(exchange, ['ada', 'bob'])) as [string, string];
   for (const [token, side] of [[ada, 'buy'], [bob, 'sell']] as const) await call(`${api}/v1/order`, token, { symbol: 'BTC-USD', side, price: '1000', quantity: '0.1' });
   const [{ id: participant }] = (await admin('participants?search=ada')).participants;
+  await expect.poll(async () => (await admin('trades')).trades).toHaveLength(1);
   const [{ id: trade }] = (await admin('trades')).trades;
   const { own: key } = await call(`${api}/v1/keys`, ada);
   const question = { expiryTime: '2100-01-01T12:00', description: 'Rain?' };

@@ -3,7 +3,7 @@
 /// <reference lib="es2024.promise" />
 import { expect, type Locator, type Page } from '@playwright/test';
 import { checkLayout } from './look';
-import { PASSWORD, test, type Payments } from './payments';
+import { fillLogin, test, type Payments } from './payments';
 
 const DESKTOP = { width: 1440, height: 1000 };
 const PHONE = { width: 390, height: 844 };
@@ -12,7 +12,7 @@ const PHONE = { width: 390, height: 844 };
  * Presses a button whose request arrives four times: twice at once with both answers lost, again when the user reloads
  * the browser's error page, and again after the answer. Each must get the same answer, or the same `compared` part of it.
  */
-async function pressRepeatedly(button: Locator, compared = (answer: string) => answer) {
+async function pressRepeatedly(button: Locator, compared = (answer: string) => answer, expected = /^303 /) {
   const page = button.page();
   const lost = Promise.withResolvers<{ repeat: () => Promise<string>; answers: string[] }>();
   await page.route('**', async (route) => {
@@ -34,7 +34,7 @@ async function pressRepeatedly(button: Locator, compared = (answer: string) => a
   const resent = page.waitForRequest((request) => request.method() === 'POST');
   await page.reload();
   await resent;
-  expect(answers[0]).toMatch(/^303 /);
+  expect(answers[0]).toMatch(expected);
   const [first, ...others] = [...answers, await repeat()].map(compared);
   expect(others).toEqual([first, first]);
 }
@@ -71,12 +71,23 @@ async function buy(page: Page, payments: Payments, id: string, sellers: string[]
 test('a buyer who presses Pay twice is thanked, and pays once', async ({ page, payments }) => {
   await order(page, payments, 'c', ['alice']);
   const hosted = page.url();
+  await checkBothSizes(page, 'hosted');
+  await pressRepeatedly(page.getByRole('button', { name: 'Use a card that is declined' }), undefined, /^200 /);
+  await expect(page.getByText('The card was declined.')).toBeVisible();
   await pressRepeatedly(page.getByRole('button', { name: 'Pay', exact: true }));
   await expect(page.getByRole('heading', { name: 'Thank you' })).toBeVisible();
   await page.goto(hosted);
   await expect(page.getByText('You have completed this page')).toBeVisible();
   await checkBothSizes(page, 'paid');
   expect((await (await page.request.get(`${payments.sandbox}/settlement.csv`)).text()).match(/,charge,/g)).toHaveLength(1);
+
+  for (const [id, name] of [['transfer', 'Pay by bank transfer'], ['debit', 'Pay by bank debit']] as const) {
+    await order(page, payments, id, [id]);
+    await pressRepeatedly(page.getByRole('button', { name }));
+    await expect(page.getByRole('heading', { name: 'Thank you' })).toBeVisible();
+    await checkBothSizes(page, id);
+    expect(payments.sql(`SELECT 1 FROM hosted_session WHERE checkout_id = '${id}'`)).toHaveLength(1);
+  }
 });
 
 test('every form of the staff acts once', async ({ page, payments }) => {
@@ -109,11 +120,8 @@ test('every form of the staff acts once', async ({ page, payments }) => {
   await buy(page, payments, 'held', ['alice'], true);
   const disputed = await buy(page, payments, 'both', ['bob', 'dora']);
   await wallet('accounts', { account: 'carol' });
-  await page.goto(staff);
-  await page.getByLabel('Name').fill('olga');
-  await page.getByLabel('Password').fill(PASSWORD);
-  await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByRole('heading', { name: 'Payments' }).waitFor();
+  await pressRepeatedly(await fillLogin(page, staff));
+  await page.getByRole('button', { name: 'Log out' }).waitFor();
 
   // An order with held money.
   const held = '/payments/held';
@@ -130,7 +138,7 @@ test('every form of the staff acts once', async ({ page, payments }) => {
   await expect(page.getByText('the wallet shows no account "carl"')).toBeVisible();
   await expect(page.getByLabel('To the account')).toHaveValue('carl');
   await checkBothSizes(page, 'rejected-release');
-  for (const path of ['held', 'stopped']) {
+  for (const path of ['held', 'stopped', 'webhooks']) {
     await page.goto(`${staff}/${path}`);
     await checkBothSizes(page, path);
   }

@@ -1,6 +1,6 @@
 // The payment service with its staff pages, and the sandbox as its provider and wallet. It needs no cluster.
 
-import { test as base, expect } from '@playwright/test';
+import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,19 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { LOCKSTEP } from './demo';
 
-export const PASSWORD = 'correct horse battery';
+const PASSWORD = 'correct horse battery';
+
+/** The table `[staff]` of the secrets file, with the member `olga`, who has the role `operator`. */
+export const staffTable = () =>
+  `[staff]\n${execFileSync(LOCKSTEP, ['payments', 'credential', 'olga', '--role', 'operator', '--password'], { input: PASSWORD, encoding: 'utf8', stdio: 'pipe' })}`;
+
+/** Opens the staff's login, fills it in for `olga`, and returns its button. */
+export async function fillLogin(page: Page, staff: string): Promise<Locator> {
+  await page.goto(staff);
+  await page.getByLabel('Name').fill('olga');
+  await page.getByLabel('Password').fill(PASSWORD);
+  return page.getByRole('button', { name: 'Log in' });
+}
 
 export interface Payments {
   /** The URLs of the staff pages and of the sandbox. The member `olga` has the role `operator`. */
@@ -52,7 +64,6 @@ export const test = base.extend<{ payments: Payments }>({
       const [service, staff, sandbox] = await Promise.all(placeholders.map(listen));
       await Promise.all(placeholders.map(close));
       const token = randomBytes(16).toString('hex');
-      const member = execFileSync(LOCKSTEP, ['payments', 'credential', 'olga', '--role', 'operator', '--password'], { input: PASSWORD, encoding: 'utf8', stdio: 'pipe' });
       write(
         'secrets.toml',
         `provider_key = "sandbox-key"
@@ -60,8 +71,7 @@ export const test = base.extend<{ payments: Payments }>({
         wallet_token = "wallet"
         callers = { shop = "${token}" }
         shop_webhook_secrets = { shop = ["whsec_${randomBytes(32).toString('base64')}"] }
-        [staff]
-        ${member}`,
+        ${staffTable()}`,
       );
       write(
         'payments.toml',

@@ -11,6 +11,7 @@ test('each tab lands on its content, wherever the one before was scrolled', asyn
     await page.getByRole('link', { name: tab, exact: true }).tap();
     await expect(page.locator(content)).toBeInViewport({ ratio: 1 });
     await expect(page.locator('#symbols')).toBeInViewport();
+    await page.screenshot({ path: test.info().outputPath(`phone-${tab}.png`) });
   }
 });
 

@@ -1,17 +1,24 @@
 // What a page shows and allows depends on who is signed in, and ends with her session.
 
+import type { Page } from '@playwright/test';
 import { call, expect, go, instruct, openMarket, signIn, test } from './exchange';
+
+const submitTwice = (page: Page) => page.locator('#login').evaluate((form: HTMLFormElement) => [form.requestSubmit(), form.requestSubmit()]);
+const signOutTwice = (page: Page) => page.getByRole('button', { name: 'Sign out' }).evaluate((button: HTMLElement) => [button.click(), button.click()]);
 
 test('a session ends at sign-out, and each user gets only her own results and actions', async ({ page, exchange }) => {
   const { nodes: [{ api, admin: address }, other], keys, signupKey, admin } = exchange;
   const [token] = await openMarket(exchange, ['ada']);
   await admin('instruments', { symbol: 'ACME', quote: 'USD', tick: '0.01', lot: '1' });
   const overview = page.waitForRequest(/admin\/v1\/overview$/);
-  await signIn(page, address, keys[0]);
+  await page.goto(address);
+  await page.getByLabel('Operator key').fill(keys[0]);
+  await submitTwice(page);
+  await expect(page.locator('#operator')).toHaveText('operator-1');
   const headers = { authorization: (await (await overview).headerValue('authorization'))! };
   const statusAt = async (node: string) => (await fetch(`${node}/admin/v1/overview`, { headers })).status;
   expect(await statusAt(address)).toBe(200);
-  await page.getByRole('button', { name: 'Sign out' }).click();
+  await signOutTwice(page);
   await expect.poll(() => statusAt(address)).toBe(401);
   expect(await statusAt(other.admin)).toBe(401);
 
@@ -26,7 +33,7 @@ test('a session ends at sign-out, and each user gets only her own results and ac
   await page.goto(api);
   const enter = async (typed: string) => {
     await page.getByLabel('API token').fill(typed);
-    await page.getByRole('button', { name: 'Sign in' }).click();
+    await submitTwice(page);
   };
   const rest = async () => {
     await page.getByRole('radio', { name: 'Limit', exact: true }).check();
@@ -47,7 +54,7 @@ test('a session ends at sign-out, and each user gets only her own results and ac
   await expect(page.locator('#mine-answer')).toHaveText('Cancelled: Buy 1 ACME.');
 
   await go(page, 'Account');
-  await page.getByRole('button', { name: 'Sign out' }).click();
+  await signOutTwice(page);
   await go(page, 'Trading');
   await enter(reader);
   await expect(page.getByText('The key that you signed in with cannot trade.')).toBeVisible();

@@ -4,6 +4,7 @@ import { hasStatus, request, sentence } from '../api';
 import { find, make, type Child } from '../dom';
 import type { Field, Values } from '../fields';
 import { ask, secret, type Entered, type Form, type Sending } from '../form';
+import { withLocalTimes } from '../format';
 import { button, note } from '../parts';
 import { EARLIER, Submission } from '../unresolved';
 import { may, type Path } from './permissions';
@@ -83,7 +84,7 @@ export function announce(text: string) {
 }
 
 export function outcomeText({ status, summary }: Outcome, isRepeated: boolean): string {
-  const text = sentence(summary ? `${STAGES[status]}: ${summary}` : STAGES[status]);
+  const text = sentence(summary ? `${STAGES[status]}: ${withLocalTimes(summary)}` : STAGES[status]);
   return isRepeated ? `${text} ${EARLIER}` : text;
 }
 

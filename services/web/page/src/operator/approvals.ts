@@ -3,7 +3,7 @@
 import { errorText, sentence } from '../api';
 import { make } from '../dom';
 import { ask, type Form } from '../form';
-import { dateTime } from '../format';
+import { dateTime, withLocalTimes } from '../format';
 import { actions, button, note, panel, table } from '../parts';
 import { admin, announce, give, outcomeText, submissionOf } from './admin';
 import { describeEffects, type Effects } from './effects';
@@ -22,7 +22,7 @@ interface Approval {
 
 export const loadApprovals = async () => (await admin<{ approvals: Approval[] }>('GET', 'approvals')).approvals;
 
-const about = ({ summary, operator, reason }: Approval) => [make('p', {}, sentence(summary)), note(`Given by ${operator}: ${reason}`)];
+const about = ({ summary, operator, reason }: Approval) => [make('p', {}, sentence(withLocalTimes(summary))), note(`Given by ${operator}: ${reason}`)];
 
 /** The dialog opens only with the instruction's effects, so that nobody approves without having been shown them. */
 async function askToApprove(approval: Approval) {
@@ -41,7 +41,7 @@ function askToDiscard(approval: Approval) {
   const path = `approvals/${approval.id}`;
   const send: Form['send'] = async (_, sending) => {
     await give('DELETE', path, undefined, sending);
-    announce(`Discarded: ${approval.summary}.`);
+    announce(`Discarded: ${withLocalTimes(approval.summary)}.`);
   };
   ask({ title: 'Discard', content: about(approval), once: submissionOf(`discard ${path}`), send, isDangerous: true });
 }
@@ -52,7 +52,7 @@ export async function approvals(own: string, needsTwo: string[]) {
     const { operator, reason, summary, expireTime } = approval;
     const approve = operator === own ? undefined : button('Approve', () => void askToApprove(approval), summary);
     const discard = button('Discard', () => askToDiscard(approval), summary);
-    return [summary, operator, reason, dateTime(expireTime), approval.permitted ? actions(approve, discard) : ''];
+    return [withLocalTimes(summary), operator, reason, dateTime(expireTime), approval.permitted ? actions(approve, discard) : ''];
   });
   const rule = needsTwo.length > 0 ? `A second operator is needed for: ${needsTwo.join(', ')}.` : 'This cluster needs no second operator for anything.';
   return [panel('Approvals', [], table(['What', 'Operator', 'Reason', 'Expires', ''], rows, 'Nothing waits.'), note(rule))];

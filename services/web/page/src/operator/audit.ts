@@ -1,7 +1,7 @@
 // Who did what and why.
 
 import { make } from '../dom';
-import { dateTime } from '../format';
+import { dateTime, withLocalTimes } from '../format';
 import { badge, lines, note, panel, table } from '../parts';
 import { admin, pages } from './admin';
 
@@ -25,7 +25,7 @@ function row({ time, operator, approver, reason, kind, command, outcome, summary
     approver ? `${operator}, approved by ${approver}` : operator || '–',
     reason || '–',
     kind ? make('a', { class: 'unbroken', href: `#audit?${sameKind}` }, kind) : '–',
-    lines(command && command !== summary ? [command, `Result: ${summary}`] : [summary]),
+    lines(command && command !== summary ? [command, `Result: ${summary}`].map(withLocalTimes) : [withLocalTimes(summary)]),
     badge(outcome, outcome === 'done' ? 'good' : 'bad'),
   ];
 }

@@ -107,8 +107,12 @@ function navigate() {
   void draw();
 }
 
+let isSigningIn = false;
 login.addEventListener('submit', (event) => {
   event.preventDefault();
+  // A second session would replace the first, and signing out would then end only one of them.
+  if (isSigningIn) return;
+  isSigningIn = true;
   const key = String(new FormData(login).get('key')).trim();
   void showOutcome(loginAnswer, async () => {
     await signInWith(key);
@@ -119,7 +123,7 @@ login.addEventListener('submit', (event) => {
     clearAnswer(loginAnswer);
     showSignedIn(true);
     return '';
-  });
+  }).finally(() => (isSigningIn = false));
 });
 search.addEventListener('input', () => {
   const text = search.value.trim();

@@ -1,5 +1,5 @@
 # From the root of the repository, or of the unpacked tarball:
-#   docker build -f deploy/containers/Dockerfile -t lockstep:0.6.0 .
+#   docker build -f deploy/containers/Dockerfile -t lockstep:0.7.0 .
 # To show the commit in `lockstep --version`, add --build-arg LOCKSTEP_COMMIT="$(git rev-parse --short=8 HEAD)".
 # This file uses nothing that needs BuildKit, which Debian 12's Docker does not use by default.
 

@@ -2,7 +2,7 @@
 name: lockstep
 
 x-host: &host
-  image: lockstep:0.6.0
+  image: lockstep:0.7.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

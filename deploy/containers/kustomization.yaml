@@ -16,4 +16,4 @@ configMapGenerator:
 images:
   - name: lockstep
     newName: lockstep # your registry, as in registry.example.com/lockstep
-    newTag: 0.6.0
+    newTag: 0.7.0

@@ -12,7 +12,7 @@ import { checkContrast, checkLayout } from './look';
 import { staffTable } from './payments';
 
 export interface Exchange {
-  /** The payment service uses the first. The second has a process of its own. */
+  /** The second has a process of its own. */
   nodes: [WebNode, WebNode];
   /** The keys of `operator-1` and `operator-2`. The permissions in the option `needsTwo` need both. */
   keys: [string, string];
@@ -22,8 +22,8 @@ export interface Exchange {
   marketKey: string;
   /** Sends a request of the first operator: a POST if it has a body. The second operator approves it if that is needed. */
   admin: (path: string, body?: object) => Promise<any>;
-  /** Starts the payment service and the sandbox, and returns the address of the sandbox. */
-  startPayments: () => Promise<string>;
+  /** Starts the payment service with its wallet at this node, by default the first, and the sandbox. Returns the sandbox's address. */
+  startPayments: (node?: 0 | 1) => Promise<string>;
   /** The URL of the payment service's staff pages, once it is started. */
   staff: string;
 }
@@ -79,14 +79,14 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
       return { entry: `[[operator]]\nname = "${name}"\n${key}\nmay = ${JSON.stringify(may)}`, key: read(`${name}.key`).trim().split('\n').at(-1)! };
     });
     const nodesOfInit = read('cluster.toml').split('[[currency]]')[0]!;
-    const callerToken = newToken();
+    const [callerToken, secondWalletToken] = [newToken(), newToken()];
     write('payments.token', callerToken);
-    write('web-2.api-keys', `[node]\ncomp_id = "NODE2"\ntoken = "${newToken()}"\ntrusted = true\n`);
+    write('web-2.api-keys', `[node]\ncomp_id = "NODE2"\ntoken = "${newToken()}"\ntrusted = true\n[payments]\ncomp_id = "WEB2"\ntoken = "${secondWalletToken}"\n`);
     write(
       'cluster.toml',
       `participant = [{ id = 1, name = "Payments" }]
       account = [{ id = 1, participant = 1 }]
-      session = [{ id = 1, comp_id = "WEB1", participant = 1 }, { id = 2, comp_id = "NODE1" }, { id = 3, comp_id = "NODE2" }]
+      session = [{ id = 1, comp_id = "WEB1", participant = 1 }, { id = 2, comp_id = "NODE1" }, { id = 3, comp_id = "NODE2" }, { id = 4, comp_id = "WEB2", participant = 1 }]
       ${nodesOfInit}
       [[node]]
       name = "web-2"
@@ -121,13 +121,13 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
         if (answer.status === 'needsApproval') await call(`${nodes[0].admin}/admin/v1/approvals/${answer.approval}`, second, {});
         return answer;
       };
-      const startPayments = async () => {
+      const startPayments: Exchange['startPayments'] = async (node = 0) => {
         for (const account of ['clearing-sandbox', 'payments-fees', 'payments-bank', 'payments-debts']) {
           await admin('accounts', { participant: 1, account });
           await admin('accounts/status', { account, status: 'open', overdraft: true });
         }
         run('ledger-rights', '1', '--custody', '--by', 'operator-1', '--key', 'operator-1.key', '--why', 'it pays customers out', '--yes');
-        write('secrets.toml', `provider_key = "sandbox-key"\nwebhook_secrets = ["sandbox-webhook-secret"]\nwallet_token = "${walletToken}"\ncallers = { web = "${callerToken}" }\n${staffTable()}`);
+        write('secrets.toml', `provider_key = "sandbox-key"\nwebhook_secrets = ["sandbox-webhook-secret"]\nwallet_token = "${[walletToken, secondWalletToken][node]}"\ncallers = { web = "${callerToken}" }\n${staffTable()}`);
         write(
           'payments.toml',
           `listen = "${payments}"
@@ -136,7 +136,7 @@ export const test = base.extend<{ exchange: Exchange; needsTwo: string[]; shape:
           database = "payments.db"
           secrets = "secrets.toml"
           provider = { name = "sandbox", url = "http://${sandbox}" }
-          wallet = { url = "${nodes[0].api}" }
+          wallet = { url = "${nodes[node].api}" }
           pay_out = { after = "0d" }`,
         );
         start('sandbox', 'payments', 'sandbox', '--listen', sandbox!, '--webhook-url', `http://${payments}/v1/webhooks/sandbox`);

@@ -44,7 +44,7 @@ async function watchStaff(page: Page) {
   });
 }
 
-test('with their web nodes frozen and the leader killed, all pages say within five seconds that they have no data, and recover', async ({ page, context, exchange }) => {
+test('with their web node frozen and the leader killed, all pages say within five seconds that they have no data, and recover', async ({ page, context, exchange }) => {
   const { nodes: [, { api, admin: address }], keys, admin } = exchange;
   const [token] = await openMarket(exchange, ['ada']);
   await call(`${address}/admin/v1/trust`, keys[0], { reason: 'set-up' });
@@ -55,15 +55,15 @@ test('with their web nodes frozen and the leader killed, all pages say within fi
   const verdict = page.getByText(/^Trading continues/);
   await expect(verdict).toBeVisible();
   await expect(trader.locator('#place')).toBeEnabled();
-  await exchange.startPayments();
+  await exchange.startPayments(1);
   const clerk = await context.newPage();
   await watchStaff(clerk);
   await (await fillLogin(clerk, exchange.staff)).click();
   await expect(clerk.locator('html')).toHaveAttribute('data-after-silence', 'not silent');
 
   const { cluster } = await admin('overview');
-  const [leader, ...webs] = [cluster.leader, 'web-1', 'web-2'].map((wanted) => cluster.nodes.find(({ name }: { name: string }) => name === wanted).process);
-  for (const web of webs) process.kill(web, 'SIGSTOP');
+  const [web, leader] = ['web-2', cluster.leader].map((wanted) => cluster.nodes.find(({ name }: { name: string }) => name === wanted).process);
+  process.kill(web, 'SIGSTOP');
   try {
     process.kill(leader, 'SIGKILL');
     for (const one of [trader, page]) await expect(one.locator('html')).toHaveAttribute('data-after-silence', /^no data for \d+ s$/);
@@ -79,7 +79,7 @@ test('with their web nodes frozen and the leader killed, all pages say within fi
       }
     }
   } finally {
-    for (const web of webs) process.kill(web, 'SIGCONT');
+    process.kill(web, 'SIGCONT');
   }
   await expect(verdict).toContainText(cluster.leader);
   await expect(verdict).toBeVisible();

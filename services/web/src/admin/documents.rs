@@ -34,7 +34,7 @@ query! {
 /// An operator who has just given a command expects to see its effect.
 async fn catch_up(admin: &Admin) -> Result<(), Problem> {
     let app = &admin.app;
-    if app.consistent_reads.wait(app).await && !app.state().wallet.is_partial {
+    if app.consistent_reads.wait_repeatedly(app).await && !app.state().wallet.is_partial {
         return Ok(());
     }
     let detail =

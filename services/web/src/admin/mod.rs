@@ -141,15 +141,10 @@ async fn require_current(
     request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    /// If the loggers confirm nothing this often, the read is served anyway: the state is at most moments old.
-    const ATTEMPTS: usize = 10;
     guard::check_current(&app, request.method()).await?;
     if request.method() == Method::GET && app.state().rules.serves_clients() {
-        for _ in 0..ATTEMPTS {
-            if app.consistent_reads.wait(&app).await {
-                break;
-            }
-        }
+        // If the loggers confirm nothing, the read is served anyway: the state is at most moments old.
+        app.consistent_reads.wait_repeatedly(&app).await;
     }
     Ok(next.run(request).await)
 }

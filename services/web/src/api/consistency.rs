@@ -40,8 +40,20 @@ impl ConsistentReads {
         _ = self.applied.send(());
     }
 
+    /// Like [`Self::wait`], for callers that have no session to send a probe through.
+    pub(crate) async fn wait_repeatedly(&self, app: &App) -> bool {
+        /// On a busy host, a single attempt often takes longer than [`PATIENCE`].
+        const ATTEMPTS: usize = 10;
+        for _ in 0..ATTEMPTS {
+            if self.wait(app).await {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Returns whether the state is now known to be current.
-    pub(crate) async fn wait(&self, app: &App) -> bool {
+    async fn wait(&self, app: &App) -> bool {
         let (round, mut verdicts) = (self.barrier.request(), self.verdicts.clone());
         let decided = async { verdicts.wait_for(|verdict| verdict.round >= round).await.ok()?.target };
         let Ok(Some(target)) = timeout(PATIENCE, decided).await else { return false };

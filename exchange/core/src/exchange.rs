@@ -12,6 +12,7 @@ use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::contracts::ContractTimers;
 use crate::contracts::orders::ReduceOnlyOrders;
 use crate::contracts::questions::Questions;
+use crate::fast_path::order_request;
 use crate::instruments::{Instruments, MatchingTerms};
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
@@ -493,19 +494,40 @@ impl Exchange {
             None if !follows_timers(&input.command) => Some(IdCheck::default()),
             _ => None,
         };
-        match own_id {
+        match own_id.filter(|_| self.uses_fast_path() && !self.is_any_due(input.timestamp)) {
+            Some(own_id) if attachments.is_empty() => {
+                self.evict_cl_ord_ids();
+                if self.execute_fast::<false>(input, own_id, events).is_none() {
+                    self.execute_for_any(input, extension, attachments, own_id, events);
+                }
+            }
             Some(own_id)
-                if attachments.is_empty() && self.uses_fast_path() && !self.is_any_due(input.timestamp) =>
+                if attachments.only::<Agent>().is_some() && order_request(&input.command).is_some() =>
             {
                 self.evict_cl_ord_ids();
-                if !self.execute_fast(input, own_id, events) {
-                    self.execute_general(input, extension, attachments, events, Upkeep::Done, false);
-                }
+                self.execute_for_any(input, extension, attachments, own_id, events);
             }
             _ => self.execute_general(input, extension, attachments, events, Upkeep::Due, false),
         }
         self.free_noted_holdings();
         crate::audit::after_command(self, input);
+    }
+
+    /// Tries the fast path for API keys, customers and opened accounts, and then takes the general path. It is not
+    /// inlined, so that members' commands do not pay for it.
+    #[inline(never)]
+    fn execute_for_any(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        own_id: IdCheck,
+        events: &mut EventSink,
+    ) {
+        let agent = attachments.only().filter(|_| self.rules.has_attachments()).map(|Agent(agent)| agent);
+        if self.execute_fast_for(agent, input, own_id, events).is_none() {
+            self.execute_general(input, extension, attachments, events, Upkeep::Done, false);
+        }
     }
 
     /// Like [`Exchange::execute`], for a command that waited too long before it was sequenced; see
@@ -570,12 +592,7 @@ impl Exchange {
         let is_refused = agent.is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context));
         // Nothing else reads the agent, and a customer's usual order has no other attachment. Without any, it skips
         // all further searches for them.
-        if context.attachments.has_only::<Agent>()
-            && matches!(
-                input.command,
-                Command::NewOrder(_) | Command::CancelOrder(_) | Command::ReplaceOrder(_)
-            )
-        {
+        if context.attachments.only::<Agent>().is_some() && order_request(&input.command).is_some() {
             context.attachments = Attachments::NONE;
         }
         let is_answered = is_refused

@@ -44,6 +44,7 @@ pub(crate) fn add_transfer(events: &mut EventSink, body: &MoneyTransferred, step
 }
 
 /// Addresses the last event to the agent session that sent the request on the owner's behalf.
+#[inline]
 pub(crate) fn mark_last_for(events: &mut EventSink, agent: SessionId) {
-    event::mark_copy(events.last_mut(0), event::CopyOf::new(0, agent));
+    events.mark_last(event::CopyOf::new(0, agent));
 }

@@ -110,7 +110,7 @@ impl Ledger {
         } else {
             context.events.emit_with(sender.session, context.parties.next_report(sender.session), body);
             if self.rules.has_ledger_batches() {
-                context.events.attach_short::<MoneyTransferred>(step.encoded().attachments());
+                context.events.attach_single::<MoneyTransferred>(step);
             }
         }
         let (id, kind, outcome) = (transfer.id, ActionKind::Transfer, Outcome::Executed);

@@ -88,6 +88,13 @@ struct FurtherBalance {
     next: u32,
 }
 
+/// The place of an opened account's balance: in the account itself, or in the list of further balances.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum OpenedBalance {
+    First(usize),
+    Further(usize),
+}
+
 /// All opened accounts, in id order.
 #[derive(Clone, Debug)]
 pub(crate) struct LedgerAccounts {
@@ -248,15 +255,48 @@ impl LedgerAccounts {
         self.further_cash(found.further, currency)
     }
 
-    /// Searches the list of further balances that begins at `next`.
+    /// Like [`Self::find_further`], out of line, because most transfers are in an account's first currency.
     #[inline(never)]
-    fn further_cash(&self, mut next: u32, currency: CurrencyId) -> Option<Cash> {
+    fn further_cash(&self, next: u32, currency: CurrencyId) -> Option<Cash> {
+        self.find_further(next, currency).map(|(_, cash)| *cash)
+    }
+
+    /// Searches the list of further balances that begins at `next`.
+    #[inline(always)]
+    fn find_further(&self, mut next: u32, currency: CurrencyId) -> Option<(u32, &Cash)> {
         loop {
             let balance = self.further.get(next as usize)?;
             if balance.currency == currency {
-                return Some(balance.cash);
+                return Some((next, &balance.cash));
             }
             next = balance.next;
+        }
+    }
+
+    /// Where an account's money in a currency is stored; `None` if it never had any.
+    #[inline(always)]
+    pub(crate) fn find_balance(&self, account: AccountId, currency: CurrencyId) -> Option<OpenedBalance> {
+        let at = position(account)?;
+        let found = self.accounts.get(at)?;
+        if found.terms.currency() == currency {
+            return Some(OpenedBalance::First(at));
+        }
+        self.find_further(found.further, currency).map(|(at, _)| OpenedBalance::Further(at as usize))
+    }
+
+    #[inline(always)]
+    pub(crate) fn balance(&self, balance: OpenedBalance) -> &Cash {
+        match balance {
+            OpenedBalance::First(at) => &self.accounts[at].cash,
+            OpenedBalance::Further(at) => &self.further[at].cash,
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn balance_mut(&mut self, balance: OpenedBalance) -> &mut Cash {
+        match balance {
+            OpenedBalance::First(at) => &mut self.accounts[at].cash,
+            OpenedBalance::Further(at) => &mut self.further[at].cash,
         }
     }
 

@@ -6,12 +6,12 @@
 
 use crate::FIRST_ACCOUNT;
 use crate::Market;
-use crate::accounts::{Account, Holding};
+use crate::accounts::{Account, Accounts, Cash, Holding};
 use crate::{Ledger, Parties};
 use exchange_messages::event::RejectReason;
 use exchange_messages::market::Balances;
 use exchange_messages::terms::{AccountStatus, Overdraft, Permission, RiskLimits};
-use exchange_messages::{AccountId, ExchangeRules, ParticipantId};
+use exchange_messages::{AccountId, CurrencyId, ExchangeRules, ParticipantId};
 
 impl Ledger {
     /// Builds a temporary `Account` so that the order checks can run on an opened account (one that was
@@ -93,14 +93,17 @@ impl Ledger {
         let mut holdings = parties.instruments().filter_map(|id| self.accounts.find_holding(account, id));
         holdings.any(|id| is_in_use(self.accounts.holding(id)))
     }
+}
 
-    /// An account's balances in the currencies of a market.
-    pub fn balances(&self, account: AccountId, market: &impl Market) -> Balances {
+impl Accounts {
+    /// An opened account's balances in a market's quote currency and base asset, which may be 0.
+    #[inline(always)]
+    pub fn balances(&self, account: AccountId, (quote, base): (CurrencyId, CurrencyId)) -> Balances {
         let balance = |currency| {
-            let cash = self.accounts.cash(account, currency);
+            let cash = self.opened.cash(account, currency).unwrap_or(Cash::NONE);
             [cash.available, cash.withheld]
         };
-        let base = if market.has_base() { balance(market.base()) } else { Default::default() };
-        Balances { quote: balance(market.currency()), base }
+        let base = if base == CurrencyId(0) { Default::default() } else { balance(base) };
+        Balances { quote: balance(quote), base }
     }
 }

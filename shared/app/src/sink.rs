@@ -8,7 +8,7 @@ use wire::attachment::Attachment;
 use wire::event::EventMetadata;
 use wire::{
     AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
-    SessionId, event,
+    SessionId, SingleAttachment, event,
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
@@ -173,11 +173,23 @@ impl EventSink {
         }
     }
 
-    /// A fast path for `attach`. The last event must have body type `B`, and must still fit in one buffer
-    /// with the attachments.
+    /// A fast path for `attach`, for one attachment. The last event must have body type `B`, and no extension.
     #[inline(always)]
-    pub fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
-        attachments.append_to(&mut self.buffers[self.last].0, event::EVENT_HEADER_LEN + size_of::<B>());
+    pub fn attach_single<B: EventBody>(&mut self, value: impl Attachment + Copy) {
+        let (length, single) = (event::EVENT_HEADER_LEN + size_of::<B>(), SingleAttachment::new(value));
+        let attachments = single.attachments();
+        if length + attachments.added_len() <= MAX_FRAME_LEN {
+            attachments.append_to(&mut self.buffers[self.last].0, length);
+        } else {
+            self.end_last_at(length + attachments.added_len());
+            attachments.append_to(self.buffers[self.last..].as_mut_bytes(), length);
+        }
+    }
+
+    /// Changes the last event's header as [`event::mark_copy`] does.
+    #[inline]
+    pub fn mark_last(&mut self, of: event::CopyOf) {
+        event::mark_copy(&mut self.buffers[self.last].0, of);
     }
 
     /// Writes attachments at byte offset `length` of the last event.

@@ -51,6 +51,26 @@ pub trait Attachment: TryFromBytes + IntoBytes + Immutable {
     const KIND: u8;
 }
 
+/// An attachment behind its kind and length. Its size is a constant, so writing it needs no buffer and no loop.
+#[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
+#[repr(C, packed)]
+pub struct SingleAttachment<T: Copy>(u8, [u8; 2], T);
+
+impl<T: Attachment + Copy> SingleAttachment<T> {
+    /// Puts the header before `value`.
+    #[inline(always)]
+    pub fn new(value: T) -> Self {
+        Self(T::KIND, (size_of::<T>() as u16).to_le_bytes(), value)
+    }
+
+    /// The list whose only entry is this attachment.
+    #[inline(always)]
+    #[must_use]
+    pub fn attachments(&self) -> Attachments<'_> {
+        Attachments(self.as_bytes())
+    }
+}
+
 /// A validated, zero-copy view of a message's attachments, which are in strictly ascending order of kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attachments<'a>(&'a [u8]);
@@ -140,11 +160,13 @@ impl<'a> Attachments<'a> {
         T::try_read_from_bytes(self.get(T::KIND)?).ok()
     }
 
-    /// Whether there is an attachment of type `T`, and no other.
-    #[inline]
+    /// The attachment of type `T`, if there is no other.
+    #[inline(always)]
     #[must_use]
-    pub fn has_only<T: Attachment>(self) -> bool {
-        self.0.len() == HEAD_LEN + size_of::<T>() && self.value::<T>().is_some()
+    pub fn only<T: Attachment>(self) -> Option<T> {
+        let ([kind, length @ ..], value) = self.0.split_first_chunk::<HEAD_LEN>()?;
+        let is_only = *kind == T::KIND && usize::from(u16::from_le_bytes(*length)) == value.len();
+        is_only.then(|| T::try_read_from_bytes(value).ok())?
     }
 
     /// The subset of a request's attachments that is echoed in its response and in every later event about

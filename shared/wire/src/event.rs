@@ -352,6 +352,7 @@ pub struct EventMetadata {
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
+#[inline]
 pub fn mark_copy(bytes: &mut [u8], of: CopyOf) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.copy = of;

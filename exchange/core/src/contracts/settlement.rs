@@ -55,8 +55,9 @@ impl Exchange {
         let owner = self.ledger.trading_owner(account).unwrap_or_default();
         // The session may have been given to another participant since it traded.
         let session = if self.sessions.participant(session) == owner { session } else { SessionId(0) };
-        let balances =
-            (account >= FIRST_ACCOUNT).then(|| AttachmentBuffer::of(&self.ledger.balances(account, &market)));
+        let balances = (account >= FIRST_ACCOUNT).then(|| {
+            AttachmentBuffer::of(&self.ledger.accounts.balances(account, (market.currency, market.base)))
+        });
         self.sessions.report_settlement(
             context.events,
             session,

@@ -2,7 +2,7 @@
 //! [`crate::orders::cancel_replace`], which defines the rules. Each function checks everything before its
 //! first change, so that it can still fall back to the general path.
 
-use super::{is_plain, stays};
+use super::{finish_report, is_plain, stays};
 use crate::exchange::Exchange;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::echoes::EchoId;
@@ -40,7 +40,7 @@ impl Exchange {
     }
 
     #[inline(never)]
-    pub(super) fn cancel_fast(
+    pub(super) fn cancel_fast<const ANY: bool>(
         &mut self,
         command: &CancelOrder,
         input: &Sequenced<'_>,
@@ -49,17 +49,18 @@ impl Exchange {
     ) -> Option<()> {
         self.finish_changes(input.at.seq);
         let CancelOrder { session, instrument, side, .. } = *command;
-        self.sessions.owned(session, input.sender())?;
+        self.sessions.requester::<ANY>(session, input.sender())?;
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, instrument, side)?;
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
         require!(market.is_funded() && market.phase == Phase::Continuous);
         let funds = small_funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
-        let withheld = self.ledger.accounts.withheld(market, order.account, side, funds, leaves)?;
+        let withheld = self.ledger.accounts.withheld::<ANY>(market, order.account, side, funds, leaves)?;
+        let currencies = (market.currency, market.base);
 
         self.ledger.accounts.close_fast(order.holding, side, leaves, withheld);
-        let report = self.sessions.answer(session, command.client_seq);
+        let report = self.sessions.answer::<ANY>(session, command.client_seq);
         events.emit_with(
             session,
             report,
@@ -75,7 +76,13 @@ impl Exchange {
                 reserved: [0; 3],
             },
         );
-        self.sessions.copy_last(events, session);
+        finish_report::<ANY, Cancelled>(
+            (session, order.account),
+            currencies,
+            &self.ledger.accounts,
+            &mut self.sessions,
+            events,
+        );
         self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.without_rare_terms().view);
         let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
         self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, order.id(), state, input.at.seq);
@@ -86,7 +93,7 @@ impl Exchange {
     /// Executes a replace on the fast path. Returns `None` with nothing changed if the general path is
     /// needed, for example because the new price would trade.
     #[inline(never)]
-    pub(super) fn replace_fast(
+    pub(super) fn replace_fast<const ANY: bool>(
         &mut self,
         command: &ReplaceOrder,
         input: &Sequenced<'_>,
@@ -96,7 +103,9 @@ impl Exchange {
         self.finish_changes(input.at.seq);
         let ReplaceOrder { session, ref terms, .. } = *command;
         let (side, price, qty) = (terms.side, terms.price, terms.qty);
-        require!(self.ledger.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
+        require!(
+            self.ledger.accounts.may_trade::<ANY>(self.sessions.requester::<ANY>(session, input.sender())?)
+        );
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot =
             self.named_order(input.at.seq, session, &command.orig_cl_ord_id, terms.instrument, side)?;
@@ -117,9 +126,9 @@ impl Exchange {
             (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
         // A closure for both calls is not inlined, which costs a replace a tenth more instructions.
         let funds_before = small_funds(market, order.fees, order.funded_at, before)?;
-        let held = self.ledger.accounts.withheld(market, account, side, funds_before, before)?;
+        let held = self.ledger.accounts.withheld::<ANY>(market, account, side, funds_before, before)?;
         let funds = small_funds(market, order.fees, price, leaves)?;
-        let needed = self.ledger.accounts.withheld(market, account, side, funds, leaves)?;
+        let needed = self.ledger.accounts.withheld::<ANY>(market, account, side, funds, leaves)?;
         let more = needed.beyond(held);
         let request = RiskRequest {
             side,
@@ -128,8 +137,9 @@ impl Exchange {
             open: leaves,
             before: Some(before),
         };
-        self.ledger.accounts.allows(market, account, order.holding, request, more)?;
+        self.ledger.allows::<ANY>(market, account, order.holding, request, more)?;
         let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
+        let currencies = (market.currency, market.base);
 
         self.ledger.accounts.change_open(
             order.holding,
@@ -142,7 +152,7 @@ impl Exchange {
         record.replace(terms, leaves, command.cl_ord_id);
         events.emit_with(
             session,
-            self.sessions.answer(session, command.client_seq),
+            self.sessions.answer::<ANY>(session, command.client_seq),
             #[inline(always)]
             || Replaced {
                 order: record.without_rare_terms().view,
@@ -150,7 +160,13 @@ impl Exchange {
                 reserved: [0; 4],
             },
         );
-        self.sessions.copy_last(events, session);
+        finish_report::<ANY, Replaced>(
+            (session, account),
+            currencies,
+            &self.ledger.accounts,
+            &mut self.sessions,
+            events,
+        );
         let state = ClOrdIdState::Open(slot);
         let used =
             self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, record.id(), state, input.at.seq);

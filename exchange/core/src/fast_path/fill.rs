@@ -2,6 +2,7 @@
 //! [`Accounts::settle_fill`]. Amounts are computed in 64 bits before anything changes, so an overflow
 //! simply falls back to the general path.
 
+use super::finish_report;
 use crate::exchange::Exchange;
 use crate::instruments::MatchingTerms;
 use crate::orders::Order;
@@ -43,15 +44,7 @@ impl Exchange {
     /// Whether an incoming order's matches may take the fast path.
     #[inline(always)]
     pub(crate) fn may_match_fast(&self, taker: &Order, market: &MatchingTerms) -> bool {
-        self.uses_fast_path()
-            && market.is_funded()
-            && self.sessions.acts_for_none()
-            && self.may_fill_fast(taker)
-    }
-
-    #[inline(always)]
-    fn may_fill_fast(&self, order: &Order) -> bool {
-        order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
+        self.uses_fast_path() && market.is_funded() && may_fill_fast(taker)
     }
 
     /// Executes one match on the fast path, and returns whether the maker is still open. Returns `None` with
@@ -67,11 +60,41 @@ impl Exchange {
         market: &MatchingTerms,
         events: &mut EventSink,
     ) -> Option<bool> {
+        match self.match_within::<BUYS, false>(taker, slot, price, qty, market, events) {
+            None => self.match_any::<BUYS>(taker, slot, price, qty, market, events),
+            stays => stays,
+        }
+    }
+
+    #[inline(never)]
+    fn match_any<const BUYS: bool>(
+        &mut self,
+        taker: &mut Order,
+        slot: Slot,
+        price: Price,
+        qty: Qty,
+        market: &MatchingTerms,
+        events: &mut EventSink,
+    ) -> Option<bool> {
+        self.match_within::<BUYS, true>(taker, slot, price, qty, market, events)
+    }
+
+    #[inline(always)]
+    fn match_within<const BUYS: bool, const ANY: bool>(
+        &mut self,
+        taker: &mut Order,
+        slot: Slot,
+        price: Price,
+        qty: Qty,
+        market: &MatchingTerms,
+        events: &mut EventSink,
+    ) -> Option<bool> {
+        require!(ANY || self.sessions.acts_for_none() && self.sessions.is_near(taker.session));
         let maker = &mut self.orders.order(slot);
-        require!(self.may_fill_fast(maker));
+        require!(may_fill_fast(maker) && (ANY || self.sessions.is_near(maker.session)));
         let value = small_value(market, price, qty)?;
         let own = |order: &Order, contra: &Order, liquidity, rate| {
-            let balance = self.ledger.accounts.find_balance(order.view.account, market.currency)?;
+            let balance = self.ledger.accounts.find_balance::<ANY>(order.view.account, market.currency)?;
             Some(Own { contra: contra.id(), liquidity, rate, fee: small_fee(value, rate)?, balance })
         };
         let made = own(maker, taker, Liquidity::Maker, maker.fees.maker_against(taker.fees))?;
@@ -86,8 +109,8 @@ impl Exchange {
         let common = Common { trade: self.trades.next(), price, qty, value, released };
         self.settle_oldest_trade();
         let Self { ledger: Ledger { accounts, .. }, sessions, orders, trades, .. } = self;
-        let made_by = fill::<BUYS, false>(maker, common, made, market, accounts, sessions, events);
-        let taken_by = fill::<BUYS, true>(taker, common, taken, market, accounts, sessions, events);
+        let made_by = fill::<BUYS, false, ANY>(maker, common, made, market, accounts, sessions, events);
+        let taken_by = fill::<BUYS, true, ANY>(taker, common, taken, market, accounts, sessions, events);
         accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
         let sides = [(&*maker, made.rate, made.fee, made_by), (&*taker, taken.rate, taken.fee, taken_by)];
         let party = |is_taker: bool| {
@@ -125,9 +148,14 @@ impl Exchange {
     }
 }
 
+#[inline(always)]
+fn may_fill_fast(order: &Order) -> bool {
+    order.echo == EchoId::NONE && !order.id().is_quote()
+}
+
 /// Fills, settles and reports one side of a match. Returns the event number of the fill report.
 #[inline(always)]
-fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
+fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool, const ANY: bool>(
     order: &mut Order,
     Common { trade, price, qty, value, released }: Common,
     own: Own,
@@ -146,7 +174,8 @@ fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
     );
     let execution = events.outbound();
     let session = order.session;
-    crate::sink::emit_about(events, session, sessions.next_report(session), &order.view, |order| Filled {
+    let report = if ANY { sessions.next_report_of_any(session) } else { sessions.next_report(session) };
+    crate::sink::emit_about(events, session, report, &order.view, |order| Filled {
         order,
         last_price: price,
         last_qty: qty,
@@ -156,6 +185,12 @@ fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
         liquidity: own.liquidity,
         reserved: [0; 7],
     });
-    sessions.copy_last(events, session);
+    finish_report::<ANY, Filled>(
+        (session, account),
+        (market.currency, market.base),
+        accounts,
+        sessions,
+        events,
+    );
     execution
 }

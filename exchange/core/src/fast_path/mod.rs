@@ -1,44 +1,71 @@
-//! The fast path for the most common commands: limit orders from configured accounts in prefunded
-//! instruments, without attachments, and their cancels, replaces and fills. It needs far fewer instructions
+//! The fast path for the most common commands: limit orders in prefunded instruments, without
+//! attachments, and their cancels, replaces and fills. It needs far fewer instructions
 //! than the general path, which passes intermediate results through many layers (see the decisions in
 //! `lib.rs`).
 //!
 //! The fast path never rejects a request. Each function only reads until it knows that the general path would
 //! accept the request, and otherwise returns `None` with nothing changed. Both paths produce the same events
 //! and state, and the tests compare each with the naive reference model.
+//!
+//! Each function is compiled twice. Without `ANY`, it serves only configured sessions and accounts within the initial
+//! limits. With `ANY`, it also serves API keys, customers and accounts opened by name. Those need further lookups and
+//! longer events, which the others should not pay for.
 
 mod changes;
 mod fill;
 mod new_order;
 
-use crate::exchange::Exchange;
+use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::Instrument;
 use crate::orders::checks;
 use crate::sequenced::Sequenced;
+use crate::sessions::Sessions;
 use app::EventSink;
 use exchange_messages::extension::IdCheck;
+use exchange_messages::keys::Scopes;
 use exchange_messages::terms::{MAX_PRICE, MAX_QTY, OrderType, Phase, Terms, TimeInForce};
-use exchange_messages::{Command, ExchangeRules, Price, Qty};
-use ledger::{Market, require};
+use exchange_messages::{AccountId, Command, CurrencyId, ExchangeRules, InstrumentId, Price, Qty};
+use ledger::{Accounts, FIRST_ACCOUNT, Market, require};
+use wire::{EventBody, SessionId};
 
 impl Exchange {
-    /// Tries to execute a command on the fast path, and returns false if it needs the general path. The
-    /// command must have no attachments, and the gateway must not have rejected it or flagged it as a
-    /// possible resend.
+    /// Like [`Exchange::execute_fast`] with `ANY`, for a command whose only attachment, if any, names its `agent`.
     #[inline(always)]
-    pub(crate) fn execute_fast(
+    pub(crate) fn execute_fast_for(
+        &mut self,
+        agent: Option<SessionId>,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        let (session, instrument) = order_request(&input.command)?;
+        require!(!instrument.is_contract());
+        if let Some(agent) = agent {
+            self.sessions.requester::<true>(agent, input.sender())?;
+            require!(!self.sessions.copies.has_any(agent));
+            require!(self.sessions.keys.scopes(agent, session, input.timestamp).includes(Scopes::TRADE));
+            self.sessions.act_for(Some((session, agent)));
+        }
+        let done = self.execute_fast::<true>(input, check, events);
+        self.sessions.act_for(None);
+        done.map(|()| self.check_changed_calls(&mut CommandContext::new(input, events)))
+    }
+
+    /// Tries to execute a command on the fast path, and returns `None` if it cannot. The command must have no
+    /// attachments, and the gateway must not have rejected it or flagged it as a possible resend.
+    #[inline(always)]
+    pub(crate) fn execute_fast<const ANY: bool>(
         &mut self,
         input: &Sequenced<'_>,
         check: IdCheck,
         events: &mut EventSink,
-    ) -> bool {
-        let done = match input.command {
-            Command::NewOrder(order) => self.enter_fast(order, input, check, events),
-            Command::CancelOrder(cancel) => self.cancel_fast(cancel, input, check, events),
-            Command::ReplaceOrder(replace) => self.replace_fast(replace, input, check, events),
+    ) -> Option<()> {
+        match input.command {
+            Command::NewOrder(order) => self.enter_fast::<ANY>(order, input, check, events),
+            Command::CancelOrder(cancel) => self.cancel_fast::<ANY>(cancel, input, check, events),
+            Command::ReplaceOrder(replace) => self.replace_fast::<ANY>(replace, input, check, events),
             _ => None,
-        };
-        done.is_some()
+        }
     }
 
     /// Whether the fast path is enabled. It implements the behaviour shared by rules versions 3 and later.
@@ -69,6 +96,36 @@ impl Exchange {
         require!(checks::check_bands_of(instrument, terms.side, price, instrument.reference).is_ok());
         Some((instrument, key))
     }
+}
+
+/// The session and the instrument of a new order, cancel or replace.
+#[inline(always)]
+pub(crate) fn order_request(command: &Command<'_>) -> Option<(SessionId, InstrumentId)> {
+    match *command {
+        Command::NewOrder(order) => Some((order.session, order.terms.instrument)),
+        Command::CancelOrder(cancel) => Some((cancel.session, cancel.instrument)),
+        Command::ReplaceOrder(replace) => Some((replace.session, replace.terms.instrument)),
+        _ => None,
+    }
+}
+
+/// Completes the last event, which has the body `B` and is about an order, as [`Exchange::report_change`] would. Then
+/// sends its drop copies.
+#[inline(always)]
+fn finish_report<const ANY: bool, B: EventBody>(
+    (session, account): (SessionId, AccountId),
+    currencies: (CurrencyId, CurrencyId),
+    accounts: &Accounts,
+    sessions: &mut Sessions,
+    events: &mut EventSink,
+) {
+    if ANY && let Some(agent) = sessions.agent_of(session) {
+        crate::sink::mark_last_for(events, agent);
+    }
+    if ANY && account >= FIRST_ACCOUNT {
+        events.attach_single::<B>(accounts.balances(account, currencies));
+    }
+    sessions.copy_last(events, session);
 }
 
 /// Whether these are the normalized terms of a limit order that shows all of its quantity, and has no minimum

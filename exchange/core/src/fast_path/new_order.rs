@@ -2,7 +2,7 @@
 //! rules. A day or good-till-cancel order that does not cross is written straight into the book. Any other
 //! accepted order goes to the regular matching code.
 
-use super::{is_plain, stays};
+use super::{finish_report, is_plain, stays};
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState};
 use crate::orders::echoes::EchoId;
@@ -22,7 +22,7 @@ use ledger::{HoldingId, RiskRequest, require, small_funds, small_value};
 
 impl Exchange {
     #[inline(never)]
-    pub(super) fn enter_fast(
+    pub(super) fn enter_fast<const ANY: bool>(
         &mut self,
         command: &NewOrder,
         input: &Sequenced<'_>,
@@ -31,18 +31,25 @@ impl Exchange {
     ) -> Option<()> {
         let NewOrder { session, ref terms, account, .. } = *command;
         require!(is_plain(terms) && (stays(terms) || terms.time_in_force == TimeInForce::ImmediateOrCancel));
-        let participant = self.sessions.owned(session, input.sender())?.participant;
-        require!(self.ledger.accounts.may_trade(participant) && !self.sessions.copies.has_any(session));
+        let participant = self.sessions.requester::<ANY>(session, input.sender())?;
+        require!(
+            self.ledger.accounts.may_trade::<ANY>(participant) && !self.sessions.copies.has_any(session)
+        );
         let (instrument, level) = self.allowed_terms(terms)?;
         let (market, side, price, qty) = (&instrument.market, terms.side, terms.price, terms.qty);
         let only_rests = stays(terms) && !self.orders.reaches(market.book(side.opposite()), level);
         require!(only_rests || terms.post_only == PostOnly::No);
-        let taken = self.orders.len() + self.session_orders.count_of_participant(participant) as usize;
-        require!(taken < self.limits.most_open_orders() as usize && !self.orders.is_full());
+        let own = self.session_orders.count_of_participant(participant);
+        require!(
+            self.orders.len() + (own as usize) < self.limits.most_open_orders() as usize
+                && !self.orders.is_full()
+        );
+        require!(!ANY || self.ledger.customer_terms(participant).is_none_or(|terms| own < terms.open_orders));
+        require!(self.ledger.accounts.has_balances::<ANY>(account, market));
 
         let holding = self.ledger.accounts.find_recent_holding(account, market.id)?;
         let fees = self.fees_for(market, participant);
-        let withheld = self.ledger.accounts.withheld(
+        let withheld = self.ledger.accounts.withheld::<ANY>(
             market,
             account,
             side,
@@ -56,20 +63,23 @@ impl Exchange {
             open: qty,
             before: None,
         };
-        require!(
-            self.ledger.accounts.allows(market, account, holding, request, withheld)?.participant
-                == participant
-        );
-        let ladder = market.book(side);
+        require!(self.ledger.allows::<ANY>(market, account, holding, request, withheld)? == participant);
+        let (ladder, currencies) = (market.book(side), (market.currency, market.base));
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
 
         self.ledger.accounts.set_recent(account, terms.instrument, holding);
         self.ledger.accounts.change_open(holding, side, qty.0.cast_signed(), 1, withheld);
         let id = OrderId(input.at.seq.0);
-        events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
+        events.emit_with(session, self.sessions.answer::<ANY>(session, command.client_seq), || Accepted {
             order: new_view(id, command.terms, command.cl_ord_id, command.account),
         });
-        self.sessions.copy_last(events, session);
+        finish_report::<ANY, Accepted>(
+            (session, account),
+            currencies,
+            &self.ledger.accounts,
+            &mut self.sessions,
+            events,
+        );
         let state = if only_rests {
             ClOrdIdState::Open(self.orders.next_slot())
         } else {
@@ -93,7 +103,8 @@ impl Exchange {
             let order = &mut limit_order(command, id, participant, fees, holding, used);
             self.route_order(order, &market, Arrival::New, context);
             // The order may have interrupted trading, and triggered market buys that now wait for the auction.
-            if self.rules.checks_calls_on_fast_path() {
+            // With `ANY`, the caller checks that once the agent has stopped acting.
+            if !ANY && self.rules.checks_calls_on_fast_path() {
                 self.check_changed_calls(context);
             }
         }

@@ -44,9 +44,10 @@ impl Exchange {
         body: &B,
     ) {
         let attached = match self.instruments.existing(instrument).market {
-            ref market if market.moves_money() => {
-                self.echoes.lend_with(addressee.echo, &self.ledger.balances(account, market))
-            }
+            ref market if market.moves_money() => self.echoes.lend_with(
+                addressee.echo,
+                &self.ledger.accounts.balances(account, (market.currency, market.base)),
+            ),
             // In an instrument that does not check funds, the order's account id may be arbitrary.
             _ => self.echoes.get(addressee.echo),
         };

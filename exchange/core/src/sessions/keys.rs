@@ -61,6 +61,7 @@ pub(crate) fn place(key: SessionId) -> usize {
 }
 
 impl Keys {
+    #[inline]
     pub(crate) fn get(&self, key: SessionId) -> Option<&Key> {
         self.keys.get(place(key))
     }

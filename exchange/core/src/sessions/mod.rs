@@ -588,25 +588,24 @@ impl Sessions {
 
     #[inline(never)]
     fn begin_compact_report(&mut self, events: &mut EventSink, session: SessionId, token: u64) {
-        let agent = self.agent_of(session);
-        let report = self.get_mut(agent.unwrap_or(session)).map_or(ReportSeq(0), |entry| {
-            entry.last_report = entry.last_report.next();
-            entry.last_report
-        });
-        sink::begin_compact(events, session, report, token);
-        agent.into_iter().for_each(|agent| sink::mark_last_for(events, agent));
+        sink::begin_compact(events, session, self.next_report_of_any(session), token);
+        self.agent_of(session).into_iter().for_each(|agent| sink::mark_last_for(events, agent));
     }
 
     // Helpers for the fast path; see [`crate::fast_path`].
 
-    /// Returns the session if the gateway instance `by` owns it. Id 0 needs no special case, because it never
-    /// has an owner.
+    /// The session's participant, if the gateway instance `by` owns the session or an agent acts for it. Id 0 needs no
+    /// special case, because it never has an owner.
     #[inline(always)]
-    pub(crate) fn owned(&self, session: SessionId, by: Owner) -> Option<&Session> {
-        self.sessions.near(session.0).filter(|entry| entry.owner == Some(by))
+    pub(crate) fn requester<const ANY: bool>(&self, session: SessionId, by: Owner) -> Option<ParticipantId> {
+        if ANY && self.acting.is_some() {
+            return Some(self.participant(session));
+        }
+        let entry = if ANY { self.get(session) } else { self.sessions.near(session.0) };
+        entry.filter(|entry| entry.owner == Some(by)).map(|entry| entry.participant)
     }
 
-    /// Whether the id is within the table's initial capacity. The fast path handles only such sessions.
+    /// Whether the id is within the table's initial capacity. Such sessions take the fewest instructions.
     #[inline(always)]
     pub(crate) fn is_near(&self, session: SessionId) -> bool {
         self.sessions.near(session.0).is_some()
@@ -617,13 +616,30 @@ impl Sessions {
         self.acting.is_none()
     }
 
-    /// Records the MsgSeqNum of a request from an [owned](Sessions::owned) session, and allocates the report
+    /// Records the MsgSeqNum of a request that has a [requester](Sessions::requester), and allocates the report
     /// number for the response.
     #[inline(always)]
-    pub(crate) fn answer(&mut self, session: SessionId, client_seq: u32) -> ReportSeq {
-        let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
+    pub(crate) fn answer<const ANY: bool>(&mut self, session: SessionId, client_seq: u32) -> ReportSeq {
+        let entry = if ANY { self.recipient_mut(session) } else { self.sessions.near_mut(session.0) };
+        let entry = entry.expect("the caller has found the session or its agent");
         entry.next_client_seq = entry.next_client_seq.max(client_seq.saturating_add(1));
-        self.next_report(session)
+        entry.last_report = entry.last_report.next();
+        entry.last_report
+    }
+
+    /// The session that gets the reports for `session`. An API key has none unless an agent acts for it.
+    #[inline(always)]
+    fn recipient_mut(&mut self, session: SessionId) -> Option<&mut Session> {
+        self.get_mut(self.agent_of(session).unwrap_or(session))
+    }
+
+    /// Allocates the next report number for any session or API key; 0 if no session gets the report.
+    #[inline(always)]
+    pub(crate) fn next_report_of_any(&mut self, session: SessionId) -> ReportSeq {
+        self.recipient_mut(session).map_or(ReportSeq(0), |entry| {
+            entry.last_report = entry.last_report.next();
+            entry.last_report
+        })
     }
 
     /// Sends drop copies of the last event, which must belong to `session`, to all subscribers.

@@ -1,10 +1,14 @@
-//! Reservation, settlement and release for a matcher's fast path: plain orders of configured accounts in
-//! instruments that check funds. The results equal those of [`super::settlement`], in fewer instructions. A
-//! function that returns `None` has changed nothing, and the matcher then takes its general path.
+//! Reservation, settlement and release for a matcher's fast path: plain orders in instruments that check
+//! funds. The results equal those of [`super::settlement`], in fewer instructions. A function that returns
+//! `None` has changed nothing, and the matcher then takes its general path.
+//!
+//! Without `ANY`, a function finds only configured participants and accounts within the initial limits, which
+//! takes the fewest instructions. With it, customers and opened accounts are found too.
 
 use super::settlement::{Market, RiskRequest, small_value};
 use super::{Account, Accounts, Cash, Holding, HoldingId};
-use crate::require;
+use crate::opened_accounts::OpenedBalance;
+use crate::{FIRST_ACCOUNT, Ledger, require};
 use exchange_messages::market::Fees;
 use exchange_messages::market::WHOLE_VALUE;
 use exchange_messages::terms::{AccountStatus, Permission, Side, Trading, Verification};
@@ -22,10 +26,10 @@ pub fn small_funds(market: &impl Market, fees: Fees, price: Price, qty: Qty) -> 
     value.checked_add(fee.cast_signed())
 }
 
-/// An open order's reservation: an amount, and the index of its balance in the cash table.
+/// An open order's reservation: an amount, and the balance that it is taken from.
 #[derive(Clone, Copy, Debug)]
 pub struct Reservation {
-    balance: usize,
+    balance: BalanceId,
     amount: i128,
 }
 
@@ -37,9 +41,15 @@ impl Reservation {
     }
 }
 
-/// The place of a configured account's balance, which saves a second lookup.
+/// The place of an account's balance, which saves a second lookup.
 #[derive(Clone, Copy, Debug)]
-pub struct BalanceId(usize);
+pub struct BalanceId(Place);
+
+#[derive(Clone, Copy, Debug)]
+enum Place {
+    Configured(usize),
+    Opened(OpenedBalance),
+}
 
 /// One side of a fill whose amounts fit in 64 bits.
 #[derive(Clone, Copy, Debug)]
@@ -64,12 +74,36 @@ pub struct FastFill {
     pub fee: i64,
 }
 
+impl Ledger {
+    /// Returns the account's owner if its permission, risk limits, money and shares allow the request. `more` is
+    /// the additional reservation that the request needs.
+    #[inline(always)]
+    pub fn allows<const ANY: bool>(
+        &self,
+        market: &impl Market,
+        number: AccountId,
+        holding: HoldingId,
+        request: RiskRequest,
+        more: Reservation,
+    ) -> Option<ParticipantId> {
+        let opened;
+        let account = if ANY && number >= FIRST_ACCOUNT {
+            opened = self.opened_trader(number, market)?;
+            &opened
+        } else {
+            self.accounts.accounts.near(number.0)?.as_ref()?
+        };
+        self.accounts.allows(market, (number, account), holding, request, more)?;
+        Some(account.participant)
+    }
+}
+
 impl Accounts {
     /// Computes the money that an order reserves: `funds` for a buy, and the base asset for a sell. A sell of
     /// shares reserves no money, which is represented as zero in the quote currency. The amount is selected
     /// without a branch, because the CPU cannot predict an order's side.
     #[inline(always)]
-    pub fn withheld(
+    pub fn withheld<const ANY: bool>(
         &self,
         market: &impl Market,
         account: AccountId,
@@ -82,33 +116,44 @@ impl Accounts {
         } else {
             (market.currency(), select(side == Side::Buy, funds, 0).into())
         };
-        Some(Reservation { balance: self.cash.position(account, currency)?, amount })
+        Some(Reservation { balance: self.find_balance::<ANY>(account, currency)?, amount })
     }
 
-    /// Whether the participant is verified, not stopped, and has no quotas because it is not a customer.
+    /// Whether the participant is verified and not stopped. Without `ANY`, it is also no customer, and so has no quotas.
     #[inline(always)]
-    pub fn may_trade(&self, participant: ParticipantId) -> bool {
-        matches!(self.participants.near(participant.0), Some(Some(found))
+    pub fn may_trade<const ANY: bool>(&self, participant: ParticipantId) -> bool {
+        let found = if ANY {
+            self.participants.get(participant.0 as usize)
+        } else {
+            self.participants.near(participant.0)
+        };
+        matches!(found, Some(Some(found))
             if found.trading != Trading::Stopped && found.verification == Verification::Verified && !found.has_stopped_itself
-                && found.first_account == AccountId(0))
+                && (ANY || found.first_account == AccountId(0)))
     }
 
-    /// Returns the account if its permission, risk limits, money and shares allow the request. `more` is the
-    /// additional reservation that the request needs.
+    /// Whether the account has a balance in each currency of the market. The general path makes the missing ones.
     #[inline(always)]
-    pub fn allows(
+    pub fn has_balances<const ANY: bool>(&self, account: AccountId, market: &impl Market) -> bool {
+        let has = |currency| self.opened.find_balance(account, currency).is_some();
+        !ANY || account < FIRST_ACCOUNT
+            || has(market.currency()) && (!market.has_base() || has(market.base()))
+    }
+
+    /// See [`Ledger::allows`].
+    #[inline(always)]
+    fn allows(
         &self,
         market: &impl Market,
-        number: AccountId,
+        (number, account): (AccountId, &Account),
         holding: HoldingId,
         request: RiskRequest,
         more: Reservation,
-    ) -> Option<&Account> {
-        let account = self.accounts.near(number.0)?.as_ref()?;
+    ) -> Option<()> {
         let row = self.rows.get(holding.number() as usize)?;
         require!(account.status == AccountStatus::Open);
         require!(row.permission.unwrap_or(account.permission) == Permission::Trade);
-        require!(more.amount <= self.cash.at(more.balance).available.0);
+        require!(more.amount <= self.balance(more.balance).available.0);
         let limits = self.own_limits(row).unwrap_or(&account.limits);
         let Holding { mut position, open_buys, open_sells, day_volume, open_orders } = row.holding;
         if market.has_base() && { limits.position } != Qty(0) {
@@ -130,7 +175,7 @@ impl Accounts {
         require!(is_within(reached.max(1).cast_unsigned(), limits.position));
         require!({ limits.order_value }.0 == 0 || request.value <= { limits.order_value }.0);
         require!(request.before.is_some() || open_orders <= { limits.open_orders }.wrapping_sub(1));
-        Some(account)
+        Some(())
     }
 
     /// Adds the signed deltas `qty` and `orders` to a holding's open quantity and order count, and moves
@@ -144,7 +189,7 @@ impl Accounts {
         orders: i32,
         more: Reservation,
     ) -> &Holding {
-        let Cash { available, withheld } = self.cash.at_mut(more.balance);
+        let Cash { available, withheld } = self.balance_mut(more.balance);
         available.0 -= more.amount;
         withheld.0 += more.amount;
         let holding = &mut self.rows[holding.number() as usize].holding;
@@ -164,26 +209,53 @@ impl Accounts {
         }
     }
 
-    /// Finds a balance within the initial capacity.
+    /// Finds an existing balance.
     #[inline(always)]
-    pub fn find_balance(&self, account: AccountId, currency: CurrencyId) -> Option<BalanceId> {
-        self.cash.position(account, currency).map(BalanceId)
+    pub fn find_balance<const ANY: bool>(
+        &self,
+        account: AccountId,
+        currency: CurrencyId,
+    ) -> Option<BalanceId> {
+        Some(BalanceId(if ANY && account >= FIRST_ACCOUNT {
+            Place::Opened(self.opened.find_balance(account, currency)?)
+        } else {
+            Place::Configured(self.cash.position(account, currency)?)
+        }))
+    }
+
+    #[inline(always)]
+    fn balance(&self, BalanceId(place): BalanceId) -> &Cash {
+        match place {
+            Place::Configured(at) => self.cash.at(at),
+            Place::Opened(balance) => self.opened.balance(balance),
+        }
+    }
+
+    #[inline(always)]
+    fn balance_mut(&mut self, BalanceId(place): BalanceId) -> &mut Cash {
+        match place {
+            Place::Configured(at) => self.cash.at_mut(at),
+            Place::Opened(balance) => self.opened.balance_mut(balance),
+        }
     }
 
     /// Like [`Accounts::settle_fill`], except that the caller [collects](Accounts::collect_fee) both sides' fees at once.
     #[inline(always)]
     pub fn settle_fast(&mut self, market: &impl Market, fill: FastFill) {
         let FastFill { side, qty, value, released, fee, .. } = fill;
-        let cash = self.cash.at_mut(fill.balance.0);
-        let holding = &mut self.rows[fill.holding.number() as usize].holding;
-        let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
+        let cash = self.balance_mut(fill.balance);
         if side == Side::Buy {
             cash.withheld.0 -= i128::from(released);
             cash.available.0 += i128::from(released.wrapping_sub(value)) - i128::from(fee);
+        } else {
+            cash.available.0 += i128::from(value) - i128::from(fee);
+        }
+        let holding = &mut self.rows[fill.holding.number() as usize].holding;
+        let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
+        if side == Side::Buy {
             holding.open_buys.0 -= qty.0;
             holding.position += shares;
         } else {
-            cash.available.0 += i128::from(value) - i128::from(fee);
             holding.open_sells.0 -= qty.0;
             holding.position -= shares;
         }

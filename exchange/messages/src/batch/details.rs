@@ -4,7 +4,7 @@ use super::Origin;
 use crate::event::TransferRejected;
 use crate::{AccountName, AttachmentKind, ClOrdId, Money, ParticipantId};
 use wire::attachment::Attachment;
-use wire::{Attachments, Nanos, Outbound};
+use wire::{Nanos, Outbound};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 macro_rules! layouts {
@@ -224,27 +224,6 @@ impl Step {
     #[must_use]
     pub const fn position(self, event: Outbound) -> Outbound {
         Outbound(event.0.saturating_sub(self.back as u64))
-    }
-
-    /// Prefixes this value with an attachment header, for use as an event's only attachment.
-    #[inline]
-    #[must_use]
-    pub const fn encoded(self) -> EncodedStep {
-        EncodedStep(Self::KIND, size_of::<Self>() as u16, self)
-    }
-}
-
-/// A [`Step`] with its kind and length.
-#[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
-#[repr(C, packed)]
-pub struct EncodedStep(u8, u16, Step);
-
-impl EncodedStep {
-    /// Views the bytes as an attachment list whose only entry is the `Step`.
-    #[inline]
-    #[must_use]
-    pub fn attachments(&self) -> Attachments<'_> {
-        Attachments::read(self.as_bytes()).expect("a kind, a length and a value")
     }
 }
 

@@ -156,7 +156,7 @@ fn write_part<'b>(
     header.set_remaining_parts(remaining);
     to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
     to[EVENT_HEADER_LEN..BODY_END].copy_from_slice(body.as_bytes());
-    let length = step.encoded().attachments().append_to(to, BODY_END);
+    let length = wire::SingleAttachment::new(step).attachments().append_to(to, BODY_END);
     prelude::seal(&mut to[..length]);
     Event::read_verified(&to[..length]).expect("it was just written")
 }

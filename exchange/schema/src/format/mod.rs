@@ -54,7 +54,7 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
         return transfers.iter().try_for_each(|(body, step)| {
             f.write_str("\n  ")?;
             events::event_data(f, &EventData::MoneyTransferred(&body))?;
-            attachments::attachments(f, step.encoded().attachments())
+            attachments::attachments(f, wire::SingleAttachment::new(step).attachments())
         });
     }
     match event.stored() {

@@ -25,14 +25,14 @@ use wire::command::RulesVersion;
 use wire::{AttachmentBuffer, Attachments, Nanos, Rules, SessionId};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Customer {
-    participant: ParticipantId,
-    account: AccountId,
-    key: SessionId,
+pub(super) struct Customer {
+    pub(super) participant: ParticipantId,
+    pub(super) account: AccountId,
+    pub(super) key: SessionId,
 }
 
 impl Books {
-    fn sign_up(&mut self, name: &str) -> Result<Customer, RejectReason> {
+    pub(super) fn sign_up(&mut self, name: &str) -> Result<Customer, RejectReason> {
         let token = TokenHash::of_token(format!("{name} {:?}", self.0.replica.position()).as_bytes());
         let (account, verification, scopes) = (account_name(name), Verification::Verified, Scopes::ALL);
         let body = CreateCustomer {
@@ -76,7 +76,7 @@ impl Books {
         lines(&self.0.send_with(&order, &Agent(WEB)))
     }
 
-    fn set_terms(&mut self, participant: ParticipantId, terms: CustomerTerms) {
+    pub(super) fn set_terms(&mut self, participant: ParticipantId, terms: CustomerTerms) {
         self.instruct(&SetCustomerTerms { participant, terms, act: act() }, Attachments::NONE);
     }
 

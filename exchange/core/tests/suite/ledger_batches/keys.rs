@@ -41,8 +41,12 @@ impl Books {
     }
 
     pub(super) fn admit_web_node(&mut self) {
-        self.trust(WEB, token("web"));
-        self.log_on(WEB, "web");
+        self.admit_agent(WEB);
+    }
+
+    pub(super) fn admit_agent(&mut self, session: SessionId) {
+        self.trust(session, token("web"));
+        self.log_on(session, "web");
     }
 
     fn operate<B: CommandBody>(&mut self, body: &B) -> Vec<SentEvent> {

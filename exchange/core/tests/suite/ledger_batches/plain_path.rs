@@ -8,13 +8,15 @@ use exchange_messages::auction::{Corridor, PriceControls};
 use exchange_messages::batch::{NO_HIGHEST, NO_LOWEST};
 use exchange_messages::command::*;
 use exchange_messages::command::{SetFeeTier, SetMarket};
+use exchange_messages::customers::CustomerTerms;
 use exchange_messages::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck};
+use exchange_messages::keys::{Agent, KeyId, Scopes};
 use exchange_messages::market::{BaseAsset, Fees, Lot, TickBand};
 use exchange_messages::strings::AddString;
 use exchange_messages::terms::*;
 use exchange_messages::{
-    AccountId, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId, Price, Qty,
-    batch,
+    AccountId, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OrderId,
+    ParticipantId, Price, Qty, batch,
 };
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -35,10 +37,28 @@ const LARGE: InstrumentId = InstrumentId(3);
 const UNFUNDED: InstrumentId = InstrumentId(4);
 const BTC: CurrencyId = CurrencyId(3);
 const READER: SessionId = SessionId(4);
+const AGENT: SessionId = SessionId(5);
 const FEW: Limits = Limits { resting_orders: 24, names: 100, ..LIMITS };
+
+/// A session or an API key, with the account that it trades from.
+#[derive(Clone, Copy)]
+struct Trader {
+    session: SessionId,
+    participant: ParticipantId,
+    account: AccountId,
+    /// The name of an opened account.
+    name: Option<&'static str>,
+}
+
+impl Trader {
+    fn member(session: SessionId, participant: ParticipantId, account: AccountId) -> Self {
+        Self { session, participant, account, name: None }
+    }
+}
 
 struct Market {
     books: Books,
+    traders: Vec<Trader>,
     random: SmallRng,
     /// Orders that were accepted or replaced lately.
     orders: Vec<NewOrder>,
@@ -47,7 +67,7 @@ struct Market {
 }
 
 impl Market {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, has_customers: bool) -> Self {
         let mut books = Books::with(FEW);
         let code = CurrencyCode::new(b"BTC").unwrap();
         books.0.send(&DefineCurrency { currency: BTC, decimals: 3, reserved: [0; 5], code });
@@ -67,8 +87,23 @@ impl Market {
         }));
         books.0.send(&logon(READER));
         books.0.send(&AssignSession { session: READER, participant: BANK });
+        let mut traders = vec![Trader::member(ALICE, HOUSE, SAVINGS), Trader::member(BOB, BANK, VAULT)];
+        if has_customers {
+            books.admit_agent(AGENT);
+            for name in ["users:1", "users:2"] {
+                let customer = books.sign_up(name).unwrap();
+                let trader = Trader::member(customer.key, customer.participant, customer.account);
+                traders.push(Trader { name: Some(name), ..trader });
+            }
+            traders.push(Trader::member(books.create("key", Scopes::ALL), HOUSE, SAVINGS));
+            traders
+                .push(Trader { name: Some("alice"), ..Trader::member(ALICE, HOUSE, books.account("alice")) });
+        } else {
+            traders.extend([Trader::member(CAROL, HOUSE, SAVINGS), traders[1]]);
+        }
         let mut market = Self {
             books,
+            traders,
             random: SmallRng::seed_from_u64(seed),
             orders: Vec::new(),
             ids: 0,
@@ -80,6 +115,10 @@ impl Market {
 
     fn one_of<T: Copy>(&mut self, values: &[T]) -> T {
         *values.choose(&mut self.random).unwrap()
+    }
+
+    fn any_trader(&mut self) -> Trader {
+        *self.traders.choose(&mut self.random).unwrap()
     }
 
     /// The usual value, or once in so many times any of the others.
@@ -116,7 +155,7 @@ impl Market {
     }
 
     /// Sends a client's request, as its gateway mostly does.
-    fn request<B: CommandBody + Copy>(&mut self, body: B, is_new: bool) {
+    fn request<B: CommandBody + Copy>(&mut self, session: SessionId, body: B, is_new: bool) {
         let (checked, known) = (self.books.0.log.last.seq, OrderId(0));
         let own = IdCheck { checked, known };
         let own = self.mostly(
@@ -129,6 +168,12 @@ impl Market {
         if self.random.random_ratio(1, 20) {
             attached.add_string(&[b'x'; 100]);
         }
+        let agent = self.mostly(
+            session.is_key().then_some(AGENT),
+            30,
+            &[None, Some(AGENT), Some(CAROL), Some(READER)],
+        );
+        agent.into_iter().for_each(|agent| attached.add(&Agent(agent)));
         let log = &mut self.books.0.log;
         let frame = if is_new {
             log.stamp_with(sender, &Extended { body, extension: own }, attached.get())
@@ -168,14 +213,13 @@ impl Market {
     }
 
     fn new_order(&mut self) {
-        let (session, account) =
-            self.one_of(&[(ALICE, SAVINGS), (CAROL, SAVINGS), (BOB, VAULT), (BOB, VAULT)]);
+        let Trader { session, account, .. } = self.any_trader();
         let (side, id) = (self.one_of(Side::ALL), self.next_id());
         let mut body = order(self.mostly(session, 40, &[READER, SessionId(7)]), &id, side, 0, 0);
         body.account = self.mostly(account, 25, &[SAVINGS, VAULT, AccountId(9), self.books.account("alice")]);
         body.terms.instrument = self.one_of(&[ACME, ACME, ACME, PAIR, PAIR, PAIR, LARGE, UNFUNDED]);
         body.terms = self.vary(body.terms);
-        self.request(body, true);
+        self.request(body.session, body, true);
     }
 
     fn change_order(&mut self, is_cancel: bool) {
@@ -188,6 +232,7 @@ impl Market {
         let instrument = self.mostly(terms.instrument, 30, &[ACME, PAIR]);
         if is_cancel {
             return self.request(
+                session,
                 CancelOrder { instrument, orig_cl_ord_id, ..cancel(session, &id, "x", side) },
                 false,
             );
@@ -196,22 +241,28 @@ impl Market {
         let mut changed = self.vary(Terms { instrument, side, order_type, ..terms });
         changed.price = self.mostly(changed.price, 3, &[terms.price]);
         self.request(
+            session,
             ReplaceOrder { terms: changed, orig_cl_ord_id, ..replace(session, &id, "x", side, 0, 0) },
             false,
         );
     }
 
     fn move_funds(&mut self, direction: Transfer) {
-        let (account, act) = (self.one_of(&[SAVINGS, VAULT]), act());
+        let (Trader { account, name, .. }, act) = (self.any_trader(), act());
         let (currency, amount) = self.one_of(&[(EUR, 6_000_000), (BTC, 60_000), (USD, 10_i128.pow(15))]);
-        self.books.0.send(&MoveMoney {
-            account,
-            currency,
-            direction,
-            reserved: 0,
-            amount: Money(amount),
-            act,
-        });
+        match name {
+            Some(name) => _ = self.books.deposit(name, currency, amount, None),
+            None => {
+                _ = self.books.0.send(&MoveMoney {
+                    account,
+                    currency,
+                    direction,
+                    reserved: 0,
+                    amount: Money(amount),
+                    act,
+                })
+            }
+        }
         let instrument = self.one_of(&[ACME, LARGE]);
         self.books.0.send(&MoveShares {
             account,
@@ -225,10 +276,10 @@ impl Market {
 
     fn operate(&mut self) {
         let (instrument, act) = (self.one_of(&[ACME, PAIR]), act());
-        let (account, participant, session) = self.one_of(&[(SAVINGS, HOUSE, ALICE), (VAULT, BANK, BOB)]);
+        let Trader { account, participant, session, name } = self.any_trader();
         let scope = self.one_of(&[instrument, InstrumentId::ALL]);
         let mut attached = AttachmentBuffer::default();
-        match self.random.random_range(0..15) {
+        match self.random.random_range(0..16) {
             0 => {
                 let limits = RiskLimits {
                     order_qty: Qty(self.mostly(0, 4, &[30])),
@@ -238,7 +289,11 @@ impl Market {
                     open_orders: self.mostly(0, 4, &[2]),
                     reserved: [0; 4],
                 };
-                self.books.0.send(&SetLimits { account, instrument: scope, limits, act });
+                if name.is_some() && self.random.random() {
+                    self.instruct(&SetCustomerLimits { instrument: scope, limits, act }, Attachments::NONE);
+                } else {
+                    self.books.0.send(&SetLimits { account, instrument: scope, limits, act });
+                }
             }
             1 => {
                 let permission = self.mostly(Permission::Trade, 4, Permission::ALL);
@@ -267,7 +322,8 @@ impl Market {
             4 => {
                 let status =
                     self.mostly(AccountStatus::Open, 6, &[AccountStatus::ReceiveOnly, AccountStatus::Frozen]);
-                self.books.set_status(&account.to_string(), status, Overdraft::Refused);
+                let overdraft = self.mostly(Overdraft::Refused, 8, &[Overdraft::Allowed]);
+                self.books.set_status(&name.map_or(account.to_string(), str::to_owned), status, overdraft);
             }
             5 | 6 => {
                 let phase = self.mostly(Phase::Continuous, 6, &[Phase::Halted, Phase::OpeningAuction]);
@@ -319,6 +375,13 @@ impl Market {
             13 => {
                 let scope = self.one_of(MassScope::ALL);
                 self.books.0.send(&mass_cancel_for(scope, account.0));
+            }
+            14 => {
+                let (open_orders, self_trade) = (self.one_of(&[0, 2, 4]), self.one_of(SelfTrade::ALL));
+                self.books.set_terms(
+                    participant,
+                    CustomerTerms { open_orders, self_trade, ..CustomerTerms::UNSET },
+                );
             }
             _ => self.books.0.log.now.0 += 2 * Nanos::MILLI.0,
         }
@@ -402,9 +465,18 @@ impl Market {
 
 #[test]
 fn the_short_path_has_the_events_and_the_state_of_the_general_one() {
+    compare_paths(false);
+}
+
+#[test]
+fn the_paths_also_agree_for_api_keys_customers_and_opened_accounts() {
+    compare_paths(true);
+}
+
+fn compare_paths(has_customers: bool) {
     let mut seen = BTreeMap::<String, u32>::new();
     for seed in 0..100 {
-        let mut market = Market::new(seed);
+        let mut market = Market::new(seed, has_customers);
         for step in 0..1_500 {
             match market.random.random_range(0..100) {
                 0..42 => market.new_order(),

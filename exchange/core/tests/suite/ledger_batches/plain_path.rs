@@ -474,10 +474,12 @@ fn the_paths_also_agree_for_api_keys_customers_and_opened_accounts() {
 }
 
 fn compare_paths(has_customers: bool) {
+    // Customers' ids begin at 100,000, so their tables are large, and a digest is slow.
+    let steps_per_digest = if has_customers { 1_500 } else { 10 };
     let mut seen = BTreeMap::<String, u32>::new();
     for seed in 0..100 {
         let mut market = Market::new(seed, has_customers);
-        for step in 0..1_500 {
+        for step in 1..=1_500 {
             match market.random.random_range(0..100) {
                 0..42 => market.new_order(),
                 42..54 => market.change_order(true),
@@ -485,7 +487,7 @@ fn compare_paths(has_customers: bool) {
                 76..86 => market.transfer(),
                 _ => market.operate(),
             }
-            assert!(step % 10 != 0 || market.books.0.paths_agree(), "seed {seed}, step {step}");
+            assert!(step % steps_per_digest != 0 || market.books.0.paths_agree(), "seed {seed}, step {step}");
         }
         market.books.0.audit();
         market.seen.into_iter().for_each(|(kind, count)| *seen.entry(kind).or_default() += count);

@@ -260,7 +260,7 @@ impl Market {
                     reserved: 0,
                     amount: Money(amount),
                     act,
-                })
+                });
             }
         }
         let instrument = self.one_of(&[ACME, LARGE]);

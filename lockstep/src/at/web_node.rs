@@ -31,7 +31,7 @@ impl WebNodeArgs {
     /// The document at `/admin/v1/documents/NAME` of the first web node that has it.
     ///
     /// # Errors
-    /// The configuration or the key cannot be read, or a web node rejects the key.
+    /// Fails if the configuration or the key file cannot be read, or if a web node rejects the key.
     pub(super) fn ask(
         &self,
         config: &Path,

@@ -109,8 +109,8 @@ pub(crate) fn order_request(command: &Command<'_>) -> Option<(SessionId, Instrum
     }
 }
 
-/// Completes the last event, which has the body `B` and is about an order, as [`Exchange::report_change`] would. Then
-/// sends its drop copies.
+/// Addresses the order report that was just emitted to the agent, if there is one, and attaches an opened account's
+/// balances. Then sends drop copies. `B` must be the report's body type. The general path uses [`Exchange::report_change`].
 #[inline(always)]
 fn finish_report<const ANY: bool, B: EventBody>(
     (session, account): (SessionId, AccountId),

@@ -24,8 +24,8 @@ pub(super) async fn script() -> impl IntoResponse {
     )
 }
 
-/// Responds with the reason why the data may be out of date, or with nothing. Checking the visitor's session has
-/// already needed the database.
+/// Responds with the reason why the page may be stale, or with an empty body if all is well. The database needs no
+/// probe of its own, because authenticating the visitor has just queried it.
 pub(super) async fn check(State(pages): State<Pages>, _: Visitor) -> impl IntoResponse {
     let answer = tokio::time::timeout(WALLET_TIME_LIMIT, pages.0.app.wallet.account(HELD)).await;
     let reason =

@@ -141,8 +141,8 @@ fn trade(yes: &HttpClient, no: &HttpClient) -> String {
     path
 }
 
-/// Checks that `balance` and `contract show` get the same from a web node as from a replay of the log. Without a key,
-/// they replay it.
+/// Checks that `balance` and `contract show` print the same output with `--key`, which queries a web node, as without
+/// it, which replays the log.
 fn assert_console_agrees(venue: &Venue, desk: &Desk, operator: &Operator) {
     let run = |line: &str| venue.0.cluster.console(&line.split(' ').collect::<Vec<_>>());
     let printed =

@@ -46,6 +46,11 @@ pub(super) fn instruments(
         if !ids.insert(raw.id) {
             return Err(reject(format!("id {} is taken", raw.id)));
         }
+        if raw.checks.is_none() {
+            let reason = "add checks = \"funds\", so that orders must be covered and trades are paid. If trades settle \
+                elsewhere, write \"risk\" or \"none\". An instrument that has run without this key must keep \"none\"";
+            source.defer(reject(reason.to_owned()));
+        }
         let mut terms = terms(raw, currencies, participants).map_err(reject)?;
         let has_hours = file.calendar.as_ref().is_some_and(|calendar| calendar.get_ref().open.is_some());
         terms.phase = match raw.phase {
@@ -153,10 +158,8 @@ fn terms(
             return Err(format!("{name} must not be above {MAX_FEE_PPM}, which is the whole value"));
         }
     }
-    let checks = raw.checks.map(Checks::from).ok_or(
-        "add checks = \"funds\", so that orders must be covered and trades are paid. If trades settle elsewhere, write \
-         \"risk\" or \"none\". An instrument that has run without this key must keep \"none\"",
-    )?;
+    // A missing key has been reported already.
+    let checks = raw.checks.map_or(Checks::None, Checks::from);
     let terms = InstrumentTerms {
         currency: currency(raw, checks, currencies)?,
         checks,

@@ -54,6 +54,12 @@ impl ItchRange {
         Price(i64::from(u32::MAX) * self.divisor / factor).min(exchange_messages::terms::MAX_PRICE)
     }
 
+    /// Checks the quantities of an instrument, and its prices up to `high`.
+    pub(crate) fn check_instrument(&self, field: &str, high: Price) -> Result<(), String> {
+        self.check_price(field, high)?;
+        self.check_quantities()
+    }
+
     /// Fails if the feed would omit orders up to the price `high`, which is 0 if there is no limit.
     pub fn check_price(&self, field: &str, high: Price) -> Result<(), String> {
         if (Price(1)..=self.highest_price()).contains(&high) {
@@ -93,7 +99,5 @@ pub fn check_listing(
     (field, high): (&str, Price),
 ) -> Result<(), String> {
     configuration.venue().check_days_end()?;
-    let Some(range) = ItchRange::of(configuration, terms) else { return Ok(()) };
-    range.check_price(field, high)?;
-    range.check_quantities()
+    ItchRange::of(configuration, terms).map_or(Ok(()), |range| range.check_instrument(field, high))
 }

@@ -5,7 +5,7 @@ use crate::changes::NamedKeys;
 use crate::instruments::{instruments, markets};
 use crate::price_controls::price_controls;
 use crate::web::web;
-use crate::{EngineLimits, ExchangeConfiguration as _, Ids, ItchRange, Venue, check_listing, parties, raw};
+use crate::{EngineLimits, ExchangeConfiguration as _, Ids, ItchRange, Venue, parties, raw};
 use exchange_messages::{InstrumentId, ParticipantId};
 use node::configuration::SourceFile;
 use node::{Configuration, ConfigurationError};
@@ -29,30 +29,31 @@ pub(crate) fn complete(
         configuration.fix.max_connections += venue.sessions.len();
     }
     configuration.set_application(venue);
-    check_trading(source, &file, configuration)
+    check_trading(source, &file, configuration);
+    Ok(())
 }
 
 /// Requires the choices that no default can make for a market.
-fn check_trading(
-    source: &SourceFile<'_>,
-    file: &raw::File,
-    configuration: &Configuration,
-) -> Result<(), ConfigurationError> {
-    for (entry, terms) in file.instrument.iter().zip(&configuration.venue().instruments) {
-        let reject = |reason| source.error_at(entry, format!("instrument \"{}\": {reason}", terms.symbol));
-        check_listing(configuration, terms, ("band_high", terms.bands.high)).map_err(reject)?;
-        if let Some(range) = ItchRange::of(configuration, terms) {
-            range.check_ticks(configuration.venue().market_terms(terms).ticks()).map_err(reject)?;
+fn check_trading(source: &SourceFile<'_>, file: &raw::File, configuration: &Configuration) {
+    let (Some(first), venue) = (file.instrument.first(), configuration.venue()) else { return };
+    if let Err(reason) = venue.check_days_end() {
+        source.defer(source.error_at(first, reason));
+    }
+    for (entry, terms) in file.instrument.iter().zip(&venue.instruments) {
+        let Some(range) = ItchRange::of(configuration, terms) else { break };
+        let ticks = || range.check_ticks(venue.market_terms(terms).ticks());
+        if let Err(reason) = range.check_instrument("band_high", terms.bands.high).and_then(|()| ticks()) {
+            source.defer(source.error_at(entry, format!("instrument \"{}\": {reason}", terms.symbol)));
         }
     }
-    let lacks_mode = file.participant.iter().find(|entry| entry.get_ref().self_trade.is_none());
-    let Some(entry) = lacks_mode.filter(|_| !file.instrument.is_empty()) else { return Ok(()) };
-    let reason = format!(
-        "participant \"{}\": add self_trade = \"cancel-oldest\" or another mode, so that it cannot set prices by trading with \
-         itself. A broker that crosses its clients' orders needs \"allow\"",
-        entry.get_ref().name
-    );
-    Err(source.error_at(entry, reason))
+    for entry in file.participant.iter().filter(|entry| entry.get_ref().self_trade.is_none()) {
+        let reason = format!(
+            "participant \"{}\": add self_trade = \"cancel-oldest\" or another mode, so that it cannot set prices by \
+             trading with itself. A broker that crosses its clients' orders needs \"allow\"",
+            entry.get_ref().name
+        );
+        source.defer(source.error_at(entry, reason));
+    }
 }
 
 fn venue(source: &SourceFile<'_>, file: &raw::File) -> Result<Venue, ConfigurationError> {

@@ -111,6 +111,14 @@ fn a_market_must_choose_its_days_its_self_trades_and_a_feed_that_fits() {
         let error = parse(&text.replace("qty = 1000000000000", "qty = 1")).unwrap_err();
         assert!(error.contains(expected), "{expected}: {error}");
     }
+    let lacking = ["[calendar]", "self_trade =", "checks ="];
+    let old = lacking.iter().fold(format!("{without_zone}\n{publisher}"), |text, key| text.replace(key, "#"));
+    let without_shares: Vec<_> = old.lines().filter(|line| !line.starts_with("shares")).collect();
+    let error = parse(&without_shares.join("\n")).unwrap_err();
+    for step in ["add feed_format", "add checks", "add [calendar]", "set band_high", "Two\": add self_trade"]
+    {
+        assert!(error.contains(step), "{step}: {error}");
+    }
     parse(&with_itch("band_high = \"429496.72\"")).unwrap();
     assert!(parse(&text.replace("zone = \"UTC\"", "by_hand = true")).unwrap().venue().calendar.is_none());
 }

@@ -86,6 +86,9 @@ pub enum ConfigurationError {
         /// Why the value is invalid.
         reason: String,
     },
+    /// The errors that were [deferred](SourceFile::defer), and the one that then ended the validation, if any.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
+    Several(Vec<Self>),
     /// No node has that name.
     #[error("{}: no node is called \"{name}\"; the nodes are {known}", path.display())]
     UnknownNode {
@@ -532,9 +535,11 @@ impl Configuration {
     pub fn parse_for(dialect: Dialect, path: &Path, text: &str) -> Result<Self, ConfigurationError> {
         let text = source::normalize(text);
         let source = SourceFile::parse(path, &text)?;
-        let mut configuration = validate::configuration(dialect, &source)?;
-        (dialect.complete)(&source, &mut configuration)?;
-        Ok(configuration)
+        let result = validate::configuration(dialect, &source).and_then(|mut configuration| {
+            (dialect.complete)(&source, &mut configuration)?;
+            Ok(configuration)
+        });
+        source.finish(result)
     }
 
     /// The dialect in which the file was read.

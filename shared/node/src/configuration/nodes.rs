@@ -278,6 +278,14 @@ fn node(
             return reject("metrics needs a port of its own, as in \"127.0.0.1:9464\"");
         }
     }
+    if raw.role == Role::Publisher && raw.feed_format.is_none() {
+        let reason = format!(
+            "node \"{}\": add feed_format = \"wide\", which fits every price and quantity, or \"itch\" for standard ITCH \
+             5.0, which needs a band_high for each instrument. A publisher that has run without this key has sent \"itch\"",
+            raw.name
+        );
+        source.defer(source.error_at(entry, reason));
+    }
     if let Some(reason) = publisher.error(raw, &[Some(address.into()), listeners.metrics], &file.fix) {
         return reject(reason);
     }

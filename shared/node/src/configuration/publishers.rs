@@ -47,11 +47,6 @@ impl PublisherSettings {
         };
         if node.role != Role::Publisher && (node.feed_format.is_some() || self.listeners().next().is_some()) {
             Some("feed_format, market_fix and market_fix_tls belong to publishers only")
-        } else if node.role == Role::Publisher && node.feed_format.is_none() {
-            Some(
-                "add feed_format = \"wide\", which fits every price and quantity, or \"itch\" for standard ITCH 5.0, which \
-                 needs a band_high for each instrument. A publisher that has run without this key has sent \"itch\"",
-            )
         } else if self.listeners().any(is_taken) {
             Some("market_fix and market_fix_tls need a port each, as in \"127.0.0.1:9880\"")
         } else if self.market_fix_tls.is_some() && fix.tls.is_none() {

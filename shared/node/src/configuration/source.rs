@@ -4,6 +4,7 @@
 use super::ConfigurationError;
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
@@ -138,13 +139,29 @@ pub struct SourceFile<'a> {
     pub(super) path: &'a Path,
     pub(super) text: &'a str,
     table: Spanned<DeTable<'a>>,
+    deferred: RefCell<Vec<ConfigurationError>>,
 }
 
 impl<'a> SourceFile<'a> {
     pub(super) fn parse(path: &'a Path, text: &'a str) -> Result<Self, ConfigurationError> {
         let mut table = DeTable::parse(text).map_err(|error| malformed(path, text, error))?;
         table.get_mut().iter_mut().for_each(|(_, value)| trim(value.get_mut()));
-        Ok(Self { path, text, table })
+        Ok(Self { path, text, table, deferred: RefCell::default() })
+    }
+
+    /// Rejects the file, but lets the validation continue, so that one run names all the keys that a file lacks.
+    pub fn defer(&self, error: ConfigurationError) {
+        self.deferred.borrow_mut().push(error);
+    }
+
+    /// Returns the validation's `result`, unless an error was deferred.
+    pub(super) fn finish<T>(self, result: Result<T, ConfigurationError>) -> Result<T, ConfigurationError> {
+        let mut errors = self.deferred.into_inner();
+        if errors.is_empty() {
+            return result;
+        }
+        errors.extend(result.err());
+        Err(ConfigurationError::Several(errors))
     }
 
     /// Deserializes the file. The cluster and the application each do so with a type for their own keys.

@@ -343,6 +343,10 @@ impl ChaosArgs {
         let shape = self.shape.unwrap_or(by_scenario);
         ensure!(!in_lab || shape == Shape::OneRoleAHost, "each node of a lab is a host: leave out --shape");
         ensure!(
+            self.scenario != Scenario::Upgrade || shape == Shape::OneRoleAHost,
+            "this scenario replaces one node at a time, so each needs a process of its own: leave out --shape"
+        );
+        ensure!(
             shape != Shape::Development,
             "a cluster for development has one node of each role: nothing takes over from a node that fails"
         );

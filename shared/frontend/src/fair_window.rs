@@ -17,9 +17,11 @@ use wire::Nanos;
 /// The delay never limits the window to fewer requests than this. A smaller window would lower the throughput,
 /// because the loggers sync many commands at once.
 pub const MIN_WINDOW: u32 = 256;
-/// The limit on unanswered requests once a flood has filled the deep window. Clients that wait for their answers never
-/// fill it, so this is an overload, in which a longer queue would only delay the members that send little.
-const OVERLOAD_WINDOW: u64 = 4_096;
+/// The bounds of the limit on unanswered requests once a flood has filled the deep window. Clients that wait for their
+/// answers never fill it, so this is an overload. A longer queue would then only delay the members that send little,
+/// and the operators, whose halt waits behind the windows of all gateways.
+const MIN_OVERLOAD_WINDOW: u64 = 1_024;
+const MAX_OVERLOAD_WINDOW: u64 = 4_096;
 /// The target delay is this fraction of the patience (see [`Progress::patience`]): 31 ms by default.
 const TARGET_DIVISOR: u64 = 32;
 /// A queue counts as standing while its delay exceeds this fraction of the patience: 250 ms by default. That
@@ -102,7 +104,7 @@ pub struct FairWindow {
     delay_limit: Option<(u64, Nanos)>,
     competing_until: Nanos,
     flood_limit: Option<u64>,
-    /// Until when the flood limit is lowered to `OVERLOAD_WINDOW`.
+    /// Until when the flood limit is lowered for an overload.
     overloaded_until: Nanos,
     limiting_until: Nanos,
 }
@@ -134,8 +136,12 @@ impl FairWindow {
 
     #[inline]
     fn current_flood_limit(&self) -> Option<u64> {
-        let is_overloaded = self.clock < self.overloaded_until;
-        self.flood_limit.map(|limit| if is_overloaded { limit.min(OVERLOAD_WINDOW) } else { limit })
+        let limit = self.flood_limit?;
+        if self.clock >= self.overloaded_until {
+            return Some(limit);
+        }
+        // The window that is answered within half of the target delay.
+        Some(limit.min((self.throughput / 2).clamp(MIN_OVERLOAD_WINDOW, MAX_OVERLOAD_WINDOW)))
     }
 
     /// Removes the answered requests, and adapts the limit to the delay. Call it in every duty cycle, after the

@@ -156,6 +156,20 @@ fn a_deep_pipeline_is_served_in_a_flood_but_an_overload_gets_a_short_queue() {
 }
 
 #[test]
+fn a_gateway_that_gets_a_small_part_of_the_capacity_keeps_a_shorter_queue_in_an_overload() {
+    let mut model = Model::new(80, 1);
+    model.window.set_flood_limit(Some(24_576));
+    for millis in 0..3_000 {
+        model.offer(GREEDY, Order, 800);
+        assert_eq!(model.offer(POLITE, Order, 1), 0);
+        model.worst_delay = if millis < 1_000 { 0 } else { model.worst_delay };
+        model.step();
+        assert!(millis < 1_000 || model.queue.len() >= 80, "the cluster has run dry");
+    }
+    assert!(model.worst_delay <= 20, "{}", model.worst_delay);
+}
+
+#[test]
 fn a_second_without_any_answer_is_a_stall_which_one_answer_ends() {
     let mut model = Model::new(0, 1);
     model.run(5_000);

@@ -2,7 +2,7 @@
 //! ([`Survey`]) once.
 
 use crate::history_client::HistoryClient;
-use crate::logger_state::{CONNECT_TIMEOUT, ask_all};
+use crate::logger_state::{CONNECT_TIMEOUT, ask_all, ask_each};
 use crate::survey::{Evidence, Objection, Survey, latest_majority};
 use seal::Peer;
 use std::cmp::Reverse;
@@ -66,14 +66,20 @@ pub fn current_loggers(loggers: &[Peer]) -> Result<Vec<Peer>, NoCurrentLogger> {
     }
 }
 
-/// Asks `loggers` once for the latest epoch that any of them knows. Also returns whether a majority of the voters has
-/// answered, without which there may be a later one.
+/// Asks `loggers` once for the latest epoch. Also returns whether a majority of the voters has answered, without which
+/// there may be a later one. It waits for no logger beyond that majority, so that a frozen one delays no halt.
 #[must_use]
 pub fn latest_epoch(loggers: &[Peer]) -> (Epoch, bool) {
-    let answers = ask_all(loggers);
-    let states: Vec<_> = answers.iter().flatten().map(|(state, _)| (state, ())).collect();
-    let latest = states.iter().map(|(state, ())| state.latest_epoch()).max();
-    (latest.unwrap_or(Epoch(0)), latest_majority(&states).is_some())
+    let (mut latest, mut answers) = (Epoch(0), Vec::new());
+    for (_, (state, _)) in ask_each(loggers) {
+        latest = latest.max(state.latest_epoch());
+        answers.push(state);
+        let states: Vec<_> = answers.iter().map(|state| (state, ())).collect();
+        if latest_majority(&states).is_some() {
+            return (latest, true);
+        }
+    }
+    (latest, false)
 }
 
 fn objections(survey: &Survey, now: Nanos, loggers: &[Peer]) -> NoCurrentLogger {

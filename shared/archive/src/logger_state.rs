@@ -115,13 +115,26 @@ impl StateClient {
     }
 }
 
+/// Asks all `loggers` at once, and yields the answers as they arrive: the logger's index, its state and that state's age.
+pub(crate) fn ask_each(loggers: &[Peer]) -> impl Iterator<Item = (usize, (LoggerState, Nanos))> {
+    let (sender, answers) = std::sync::mpsc::channel();
+    for (index, logger) in loggers.iter().copied().enumerate() {
+        let sender = sender.clone();
+        // The thread ends by the client's timeouts, even if nobody waits for it any longer.
+        std::thread::spawn(move || {
+            if let Ok(answer) = StateClient::new(logger).ask() {
+                let _ = sender.send((index, answer));
+            }
+        });
+    }
+    answers.into_iter()
+}
+
 /// Asks all `loggers` at once. Returns the state and its age of each that has answered, in their order.
 pub(crate) fn ask_all(loggers: &[Peer]) -> Vec<Option<(LoggerState, Nanos)>> {
-    std::thread::scope(|scope| {
-        let ask = |logger: Peer| scope.spawn(move || StateClient::new(logger).ask().ok());
-        let threads: Vec<_> = loggers.iter().copied().map(ask).collect();
-        threads.into_iter().map(|thread| thread.join().ok().flatten()).collect()
-    })
+    let mut answers = vec![None; loggers.len()];
+    ask_each(loggers).for_each(|(index, answer)| answers[index] = Some(answer));
+    answers
 }
 
 /// Returns `loggers` without those that are known to be behind another one's epoch, for a reader that is to get

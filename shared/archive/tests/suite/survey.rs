@@ -162,3 +162,23 @@ fn a_follower_beside_a_new_log_is_ahead_until_all_loggers_have_answered() {
     follower.hear(100, &level(&[1, 2, 3], event(1, 5)));
     assert!(follower.survey.contradiction(follower.now).is_some());
 }
+
+#[test]
+fn a_majority_tells_the_latest_epoch_although_the_third_logger_is_frozen() {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    let (dir, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
+    let servers = [1, 2]
+        .map(|logger| crate::serving_support::with_state(dir.path(), state(logger, event(4, 9), &[1, 2, 3])));
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let loggers = [frozen.local_addr(), servers[0].address(), servers[1].address()]
+        .map(|address| seal::Peer { address: address.unwrap(), key: None });
+    let (of_all, of_two) = std::thread::scope(|scope| {
+        for server in servers {
+            scope.spawn(|| server.run(&|| stop.load(Ordering::Acquire)).unwrap());
+        }
+        let answers = (archive::latest_epoch(&loggers), archive::latest_epoch(&loggers[..2]));
+        stop.store(true, Ordering::Release);
+        answers
+    });
+    assert_eq!((of_all, of_two), ((Epoch(4), true), (Epoch(4), false)));
+}

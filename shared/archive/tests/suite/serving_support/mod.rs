@@ -2,7 +2,9 @@
 
 #![allow(dead_code, reason = "each test file takes what it needs")]
 
-use archive::{HistoryClient, HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotStore};
+use archive::{
+    HistoryClient, HistoryServer, HistoryServerSettings, JournalEpoch, LoggerState, SnapshotStore,
+};
 use journal::{Journal, Options, Stream};
 use seal::{Key, Peer};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -63,7 +65,13 @@ pub(crate) struct Logger {
 }
 
 pub(crate) fn try_open(at: Peer, log: &Path, store: SnapshotStore) -> std::io::Result<HistoryServer> {
-    open(at, log, store, Arc::default())
+    open(at, log, store, Arc::default(), None)
+}
+
+/// A server that has nothing but its state.
+pub(crate) fn with_state(dir: &Path, state: LoggerState) -> HistoryServer {
+    let anywhere = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), key: None };
+    open(anywhere, dir, SnapshotStore::open(dir).unwrap(), Arc::default(), Some(state)).unwrap()
 }
 
 fn open(
@@ -71,11 +79,12 @@ fn open(
     log: &Path,
     store: SnapshotStore,
     stored: Arc<Mutex<Vec<u64>>>,
+    state: Option<LoggerState>,
 ) -> std::io::Result<HistoryServer> {
     let events_epoch = JournalEpoch::default();
     events_epoch.set(Some(wire::Epoch(1)));
     let settings = HistoryServerSettings {
-        state: Box::new(|| None),
+        state: Box::new(move || Some((state.clone()?, Nanos(0)))),
         last_request: Default::default(),
         damage: Default::default(),
         cluster: wire::cluster_id("test"),
@@ -117,7 +126,7 @@ impl Logger {
         let store = SnapshotStore::open(&dir.path().join("snapshots")).unwrap();
         let (stored, stop) = (Arc::<Mutex<Vec<u64>>>::default(), Arc::<AtomicBool>::default());
         let anywhere = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), key };
-        let server = open(anywhere, &log, store.clone(), Arc::clone(&stored)).unwrap();
+        let server = open(anywhere, &log, store.clone(), Arc::clone(&stored), None).unwrap();
         let peer = Peer { address: server.address().unwrap(), key };
         let wait_until = Arc::clone(&stop);
         let thread = std::thread::spawn(move || server.run(&|| wait_until.load(Ordering::Acquire)).unwrap());

@@ -11,7 +11,6 @@
 use cluster::status::Overload;
 use cluster::{HotEngine, NodeHeartbeat};
 use frontend::WatermarkGauge;
-use node::configuration::UncommittedLimit;
 use std::collections::BTreeMap;
 use wire::slots::ExtraSlots;
 use wire::{Nanos, NodeId, Seq};
@@ -21,8 +20,8 @@ use wire::{Nanos, NodeId, Seq};
 pub struct BackpressureLimits {
     /// The maximum backlog of committed frames for an engine: the capacity of its input ring.
     pub engine_backlog: usize,
-    /// The limit on unanswered requests during a flood of client input.
-    pub flood: UncommittedLimit,
+    /// The number of unanswered requests at which an overload begins.
+    pub max_unanswered: usize,
     /// The cluster counts as leaderless after this long without a leader heartbeat. Must exceed the duration
     /// of a failover.
     pub leader_timeout: Nanos,
@@ -201,7 +200,7 @@ mod tests {
     const SUCCESSOR: NodeId = NodeId(3);
     const LIMITS: BackpressureLimits = BackpressureLimits {
         engine_backlog: 100,
-        flood: UncommittedLimit::fixed(10),
+        max_unanswered: 10,
         leader_timeout: Nanos(500),
         report_validity: Nanos(50),
         successor_patience: Nanos(1_000),

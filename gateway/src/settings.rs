@@ -2,7 +2,7 @@
 
 use crate::BackpressureLimits;
 use cluster::Role;
-use node::configuration::{Divergence, UncommittedLimit};
+use node::configuration::Divergence;
 use node::{Configuration, NodeEntry, SessionNames};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
@@ -54,6 +54,8 @@ pub struct GatewaySettings {
 const SUCCESSOR_PATIENCE: Nanos = Nanos::SECOND;
 /// How long a gateway waits for any answer before it rejects orders, unless a failover may take longer.
 const MIN_ANSWER_PATIENCE: Nanos = Nanos::SECOND;
+/// With a shorter command window, its watermarks alone keep the queue short.
+const MIN_UNANSWERED_LIMIT: usize = 4_096;
 
 impl GatewaySettings {
     /// Derives the settings for `node` from the cluster's configuration.
@@ -94,11 +96,8 @@ impl GatewaySettings {
             divergence: configuration.divergence,
             backpressure: BackpressureLimits {
                 engine_backlog: rings.engine,
-                // Keep the deep limit below the high watermark of the command window, so that a flood reaches it.
-                flood: UncommittedLimit {
-                    deep: rings.uncommitted.deep.min(rings.commands / 4 * 3).max(rings.uncommitted.shallow),
-                    ..rings.uncommitted
-                },
+                // Below the high watermark of the command window, so that an overload reaches it first.
+                max_unanswered: (rings.commands / 4 * 3).max(MIN_UNANSWERED_LIMIT),
                 // Long enough that a normal failover causes no rejections.
                 leader_timeout: Nanos(2 * configuration.timing.failover.0),
                 report_validity: Nanos(2 * configuration.timing.present().0),

@@ -104,7 +104,7 @@ pub(crate) fn ports(
 /// The limits that tests use where they need no others.
 pub(crate) const BACKPRESSURE: BackpressureLimits = BackpressureLimits {
     engine_backlog: 32_768,
-    flood: node::configuration::UncommittedLimit::fixed(4_096),
+    max_unanswered: 24_576,
     leader_timeout: Nanos(500_000_000),
     report_validity: Nanos(2 * PRESENT.0),
     successor_patience: Nanos::SECOND,

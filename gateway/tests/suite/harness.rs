@@ -676,10 +676,6 @@ impl Harness {
         self.gateways[0].node.may_read(self.now, connection)
     }
 
-    pub(crate) fn set_flooded(&mut self, is_flooded: bool) {
-        self.gateways[0].node.set_flooded(is_flooded);
-    }
-
     /// How much work the gateway has reported.
     pub(crate) fn work_of(&self, gateway: usize) -> usize {
         self.gateways[gateway].work

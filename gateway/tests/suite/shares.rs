@@ -35,11 +35,9 @@ fn with_max_in_flight(in_flight: u32) -> Harness {
 
 #[test]
 fn a_full_window_rejects_all_sessions_of_the_greedy_participant_and_no_other() {
-    let backpressure =
-        BackpressureLimits { flood: node::configuration::UncommittedLimit::fixed(100), ..BACKPRESSURE };
+    let backpressure = BackpressureLimits { max_unanswered: 100, ..BACKPRESSURE };
     let mut harness = start(HarnessConfig { backpressure, ..HarnessConfig::default() });
     harness.network.hold = true;
-    harness.set_flooded(true);
     send_orders(&mut harness, 0, 0..130);
     send_orders(&mut harness, 1, 0..5);
     send_orders(&mut harness, 2, 0..60);
@@ -48,11 +46,11 @@ fn a_full_window_rejects_all_sessions_of_the_greedy_participant_and_no_other() {
     (0..55).for_each(|n| harness.send(1, "H", &format!("11=n0|55=ABC|54=1|790=q{n}")));
     harness.run_steps(3);
     assert_eq!([0, 1].map(|client| count(&mut harness, client, "35=j|380=4")), [1, 5]);
-    harness.set_flooded(false);
-    send_orders(&mut harness, 0, 200..300);
     harness.network.hold = false;
     harness.settle();
-    assert_eq!(count(&mut harness, 0, "150=0"), 200, "a burst is not an overload");
+    send_orders(&mut harness, 0, 200..300);
+    harness.settle();
+    assert_eq!(count(&mut harness, 0, "150=0"), 200, "the answers have made room");
 }
 
 #[test]

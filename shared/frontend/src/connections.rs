@@ -208,11 +208,6 @@ impl ClientConnections {
         self.poll.as_raw_fd()
     }
 
-    /// Whether client input has exceeded the normal read budget for a sustained period, not just a burst.
-    pub fn is_flooded(&self) -> bool {
-        self.budget.is_flooded()
-    }
-
     /// The number of open connections.
     pub fn count(&self) -> usize {
         self.connections.len()

@@ -17,15 +17,15 @@ use wire::Nanos;
 /// The delay never limits the window to fewer requests than this. A smaller window would lower the throughput,
 /// because the loggers sync many commands at once.
 pub const MIN_WINDOW: u32 = 256;
-/// The bounds of the limit on unanswered requests once a flood has filled the deep window. Clients that wait for their
-/// answers never fill it, so this is an overload. A longer queue would then only delay the members that send little,
-/// and the operators, whose halt waits behind the windows of all gateways.
+/// The bounds of the limit on unanswered requests once the window has reached its [maximum](FairWindow::set_max_len).
+/// Clients that wait for their answers never fill it, so this is an overload. A longer queue would then only delay
+/// the members that send little, and the operators, whose halt waits behind the windows of all gateways.
 const MIN_OVERLOAD_WINDOW: u64 = 1_024;
 const MAX_OVERLOAD_WINDOW: u64 = 4_096;
 /// The target delay is this fraction of the patience (see [`Progress::patience`]): 31 ms by default.
 const TARGET_DIVISOR: u64 = 32;
 /// A queue counts as standing while its delay exceeds this fraction of the patience: 250 ms by default. That
-/// is well above the delay of a busy cluster that keeps up.
+/// is well above the delay of a busy cluster that keeps up. An overload is over when the window has not been full for as long.
 const STANDING_DIVISOR: u64 = 4;
 /// Members count as competing for this many times the patience after two had requests in the window. A member
 /// that sends one order every few seconds therefore finds a short queue.
@@ -103,17 +103,17 @@ pub struct FairWindow {
     /// The limit that the delay calls for, and when the delay last exceeded its target.
     delay_limit: Option<(u64, Nanos)>,
     competing_until: Nanos,
-    flood_limit: Option<u64>,
-    /// Until when the flood limit is lowered for an overload.
+    max_len: Option<u64>,
+    /// Until when `max_len` is lowered for an overload.
     overloaded_until: Nanos,
     limiting_until: Nanos,
 }
 
 impl FairWindow {
-    /// Sets or clears a fixed limit for the duration of a [flood](crate::ClientConnections::is_flooded). One
-    /// duty cycle can then read more than the cluster executes, before any delay has been measured.
-    pub fn set_flood_limit(&mut self, limit: Option<u64>) {
-        self.flood_limit = limit;
+    /// Sets the size at which the window is full whatever its delay. Clients can send that many requests before any
+    /// delay has been measured.
+    pub fn set_max_len(&mut self, max_len: u64) {
+        self.max_len = Some(max_len);
     }
 
     /// Records that a member's request was sent as command `number`. Numbers must not decrease.
@@ -126,22 +126,34 @@ impl FairWindow {
         if self.members.len() > 1 {
             self.competing_until = self.clock.saturating_add(Nanos(COMPETITION_FACTOR * self.patience.0));
         }
-        if let Some(limit) = self.reached_limit() {
+        if self.reached_limit(RequestClass::Order).is_some() {
             self.limiting_until = self.clock.saturating_add(self.patience);
-            if self.current_flood_limit() == Some(limit) {
-                self.overloaded_until = self.limiting_until;
-            }
+            self.detect_overload();
+        }
+    }
+
+    fn detect_overload(&mut self) {
+        if self.current_max_len(RequestClass::Order).is_some_and(|limit| self.requests.len() as u64 >= limit)
+        {
+            // The clock advances by at most this fraction in one step, so no pause of the gateway ends an overload.
+            self.overloaded_until = self.clock.saturating_add(Nanos(self.fraction(STANDING_DIVISOR).0 + 1));
         }
     }
 
     #[inline]
-    fn current_flood_limit(&self) -> Option<u64> {
-        let limit = self.flood_limit?;
+    fn current_max_len(&self, class: RequestClass) -> Option<u64> {
+        let limit = self.max_len?;
         if self.clock >= self.overloaded_until {
             return Some(limit);
         }
-        // The window that is answered within half of the target delay.
-        Some(limit.min((self.throughput / 2).clamp(MIN_OVERLOAD_WINDOW, MAX_OVERLOAD_WINDOW)))
+        Some(limit.min(match class {
+            // The window that is answered within half of the target delay.
+            RequestClass::Order | RequestClass::Query => {
+                (self.throughput / 2).clamp(MIN_OVERLOAD_WINDOW, MAX_OVERLOAD_WINDOW)
+            }
+            // A cancel beyond its share is not rejected but waits, and so does all later input of its session.
+            RequestClass::Cancel | RequestClass::MassCancel => MAX_OVERLOAD_WINDOW,
+        }))
     }
 
     /// Removes the answered requests, and adapts the limit to the delay. Call it in every duty cycle, after the
@@ -149,6 +161,7 @@ impl FairWindow {
     pub fn update(&mut self, now: Nanos, progress: Progress) {
         self.patience = progress.patience;
         self.advance_clock(now);
+        self.detect_overload();
         // A report of execution can overtake the events, so rely on it only when they have stopped.
         let is_quiet = self.clock.since(self.answered_at) >= self.fraction(STANDING_DIVISOR);
         self.remove_upto(if is_quiet { progress.answered.max(progress.executed) } else { progress.answered });
@@ -220,20 +233,17 @@ impl FairWindow {
 
     /// The limit on unanswered requests, if one applies and the window has reached it.
     #[inline]
-    fn reached_limit(&self) -> Option<u64> {
+    fn reached_limit(&self, class: RequestClass) -> Option<u64> {
         let by_delay = self.delay_limit.filter(|_| self.clock < self.competing_until).map(|(limit, _)| limit);
-        by_delay
-            .into_iter()
-            .chain(self.current_flood_limit())
-            .min()
-            .filter(|limit| self.requests.len() as u64 >= *limit)
+        let limit = by_delay.into_iter().chain(self.current_max_len(class)).min();
+        limit.filter(|limit| self.requests.len() as u64 >= *limit)
     }
 
     /// Whether the window has room for a member's request. With `is_short_of_memory`, the window counts as full
     /// at its present size.
     #[inline]
     pub(crate) fn admits(&self, member: Member, class: RequestClass, is_short_of_memory: bool) -> bool {
-        let full = self.reached_limit().or(is_short_of_memory.then_some(self.requests.len() as u64));
+        let full = self.reached_limit(class).or(is_short_of_memory.then_some(self.requests.len() as u64));
         let Some(size) = full else { return true };
         let Some(counts) = self.members.get(&member) else { return true };
         let used = if class == RequestClass::Order { counts.iter().sum() } else { counts[class as usize] };

@@ -36,10 +36,6 @@ impl ReadBudget {
         }
     }
 
-    pub(crate) fn is_flooded(&self) -> bool {
-        self.is_flooded
-    }
-
     pub(crate) fn read_len(&self) -> usize {
         if self.is_flooded { FLOOD_READ_BYTES } else { READ_BYTES }
     }
@@ -81,6 +77,6 @@ mod tests {
         let arrivals = (0..3_000).map(|millis| if millis < 2_500 { 200_000 } else { 1_000 });
         let waiting = backlog(arrivals, &mut budget);
         assert!(waiting[200] > 0 && waiting[500..].iter().all(|bytes| *bytes == 0));
-        assert!(!budget.is_flooded());
+        assert!(!budget.is_flooded);
     }
 }

@@ -91,7 +91,7 @@ pub struct Plan {
     pub recovery: Option<Scenario>,
     /// Market makers trade beside the other clients.
     pub has_makers: bool,
-    /// Those in FIX send bursts of orders and cancels, which gateways take for a flood.
+    /// Those in FIX send bursts of orders and cancels, and gateways admit only `rings.uncommitted` unanswered requests.
     pub has_floods: bool,
     /// Most of the binary client's transfers come in full batches, which fill rings by their bytes.
     pub has_long_batches: bool,

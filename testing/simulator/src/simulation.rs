@@ -22,7 +22,7 @@ use crate::workload::Workload;
 use bus::{LocalEvents, Waker};
 use cluster::{ControlState, Role};
 use engine::{FencedTwice, PoisonInMemory, Poisoned};
-use gateway::{ClientEvent, ClientOutput, ConnectionId};
+use gateway::{ClientEvent, ClientOutput, ConnectionId, Frontend as _};
 use logger::Unsynced;
 use node::Configuration;
 use node::configuration::Durability;
@@ -517,6 +517,12 @@ impl<W: Workload> Simulation<W> {
         {
             host.commit_thread = Some(CommitThread::new(node.delegate_acks(), network));
         }
+        if let Process::Gateway(node) = &mut process
+            && self.plan.has_floods
+        {
+            let window = &mut node.frontend_mut().commands_mut().admission.window;
+            window.set_max_len(configuration.rings.uncommitted.deep as u64);
+        }
         if let Process::Supervisor(node) = &mut process {
             node.set_founding_order(is_founder(&configuration, self.founders, &host.name));
         }
@@ -604,7 +610,6 @@ impl<W: Workload> Simulation<W> {
         let mut sent = Vec::new();
         let inbox = std::mem::take(&mut self.hosts[at].inbox);
         if let Process::Gateway(node) = &mut process {
-            node.set_flooded(self.plan.has_floods);
             for (connection, input) in inbox {
                 let id = ConnectionId(connection);
                 let mut keep = |output: ClientOutput<'_>| keep(&mut sent, output);

@@ -115,12 +115,8 @@ fn quotas_count_by_participant_and_others_cannot_use_them_up() {
 
 #[test]
 fn each_customer_has_its_own_share_of_a_full_window() {
-    let backpressure = gateway::BackpressureLimits {
-        flood: node::configuration::UncommittedLimit::fixed(10),
-        ..BACKPRESSURE
-    };
+    let backpressure = gateway::BackpressureLimits { max_unanswered: 10, ..BACKPRESSURE };
     let (mut harness, peer) = start(HarnessConfig { backpressure, ..HarnessConfig::default() });
-    harness.set_flooded(true);
     (0..11).for_each(|n| peer.send(&mut harness, &bid(&format!("n{n}"), KEYS[0])));
     let open = |name: &str, key| Operation { on_behalf_of: key, ..Operation::open(name, name) };
     let batch = LedgerBatch { token: 1, operations: vec![open("one", KEYS[0]), open("two", KEYS[1])] };

@@ -125,20 +125,20 @@ fn a_lone_member_may_use_the_whole_window_until_another_one_arrives() {
 #[test]
 fn each_class_but_orders_has_a_share_of_its_own() {
     let mut model = Model::new(0, 1);
-    model.window.set_flood_limit(Some(100));
+    model.window.set_max_len(100);
     assert_eq!(model.offer(GREEDY, Order, 110), 10);
     assert_eq!(model.offer(POLITE, Cancel, 60), 10);
     assert_eq!(model.offer(POLITE, Order, 1), 1, "its cancels count against its orders");
     assert_eq!([Query, Cancel, MassCancel].map(|class| model.offer(GREEDY, class, 60)), [10; 3]);
-    model.window.set_flood_limit(None);
+    model.window.max_len = None;
     assert_eq!(model.offer(GREEDY, Order, 1), 0);
     assert!(!model.window.admits(GREEDY, Order, true) && model.window.admits(POLITE, Order, true));
 }
 
 #[test]
-fn a_deep_pipeline_is_served_in_a_flood_but_an_overload_gets_a_short_queue() {
+fn a_deep_pipeline_is_served_but_an_overload_gets_a_short_queue() {
     let mut model = Model::new(400, 1);
-    model.window.set_flood_limit(Some(24_576));
+    model.window.set_max_len(24_576);
     for _ in 0..3_000 {
         assert_eq!(model.offer(GREEDY, Order, 16_384 - model.queue.len() as u64), 0);
         model.step();
@@ -158,7 +158,7 @@ fn a_deep_pipeline_is_served_in_a_flood_but_an_overload_gets_a_short_queue() {
 #[test]
 fn a_gateway_that_gets_a_small_part_of_the_capacity_keeps_a_shorter_queue_in_an_overload() {
     let mut model = Model::new(80, 1);
-    model.window.set_flood_limit(Some(24_576));
+    model.window.set_max_len(24_576);
     for millis in 0..3_000 {
         model.offer(GREEDY, Order, 800);
         assert_eq!(model.offer(POLITE, Order, 1), 0);
@@ -167,6 +167,38 @@ fn a_gateway_that_gets_a_small_part_of_the_capacity_keeps_a_shorter_queue_in_an_
         assert!(millis < 1_000 || model.queue.len() >= 80, "the cluster has run dry");
     }
     assert!(model.worst_delay <= 20, "{}", model.worst_delay);
+    assert_eq!(model.offer(GREEDY, Cancel, 2_048), 0, "its cancels keep their share of the longer queue");
+}
+
+#[test]
+fn the_queue_of_an_overload_stays_short_across_a_pause_of_the_cluster_or_the_gateway() {
+    let mut model = Model::new(80, 1);
+    model.window.set_max_len(24_576);
+    for millis in 0..4_000 {
+        model.capacity = if (1_000..1_600).contains(&millis) { 0 } else { 80 };
+        model.offer(GREEDY, Order, 800);
+        assert!(millis < 500 || model.queue.len() <= 4_096, "{} at {millis}", model.queue.len());
+        model.millis += if millis == 3_000 { 2_000 } else { 0 };
+        model.step();
+    }
+}
+
+#[test]
+fn a_load_that_the_cluster_sustains_is_served_whole_again_after_a_pause_has_filled_the_window() {
+    let mut model = Model::new(100, 1);
+    model.window.set_max_len(24_576);
+    let mut rejected = |millis: u64, pause: u64| {
+        let step = |at| {
+            model.capacity = if at % 500 < pause { 0 } else { 100 };
+            model.step();
+            model.offer(GREEDY, Order, 70)
+        };
+        (0..millis).map(step).sum::<u64>()
+    };
+    assert!(rejected(500, 400) > 0);
+    // Each of these pauses would fill the window of an overload.
+    rejected(1_000, 40);
+    assert_eq!(rejected(5_000, 40), 0);
 }
 
 #[test]

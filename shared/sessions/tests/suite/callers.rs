@@ -222,7 +222,7 @@ fn a_flood_of_sessions_does_not_evict_those_of_another_caller() {
 fn a_full_window_rejects_every_connection_of_the_greedy_caller_and_no_other_caller() {
     let mut cluster = Secured::new();
     // Only a gateway node removes requests from the window, so they stay in it here.
-    cluster.gateway.commands_mut().admission.window.set_flood_limit(Some(4));
+    cluster.gateway.commands_mut().admission.window.set_max_len(4);
     let mut is_busy = |name: &str| {
         cluster.log_on(name);
         let mut close = Vec::new();

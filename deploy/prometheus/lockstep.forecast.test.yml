@@ -71,3 +71,16 @@ tests:
           - {labels: '{alertname="LockstepDamageRepaired", node="logger-1"}', value: 1}
           - {labels: '{alertname="LockstepDamageRepaired", node="logger-2"}', value: 1}
       - {expr: 'group by (alertname, node) (ALERTS{alertstate="firing", node!=""})', eval_time: 25h, exp_samples: []}
+
+  - name: an upgrade is forgotten in one cluster, finished in another, and under way in a third
+    interval: 5m
+    input_series:
+      - {series: 'lockstep_engine_upgrade_incomplete{cluster="forgotten", node="engine-1"}', values: '1x320'}
+      - {series: 'lockstep_engine_upgrade_incomplete{cluster="forgotten", node="engine-2"}', values: '1x320'}
+      - {series: 'lockstep_engine_upgrade_incomplete{cluster="finished", node="engine-1"}', values: '1x200 0x120'}
+      - {series: 'lockstep_engine_upgrade_incomplete{cluster="new", node="engine-1"}', values: '0x200 1x120'}
+    promql_expr_test:
+      - expr: 'group by (alertname, cluster) (ALERTS{alertstate="firing", alertname="LockstepUpgradeIncomplete"})'
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="LockstepUpgradeIncomplete", cluster="forgotten"}', value: 1}

@@ -5,12 +5,24 @@ use crate::support;
 use crate::support::browser::Browser;
 use std::process::Command;
 
+/// The specs that CI runs for every change. All of them together occupy two cores for seven minutes.
+const MAIN_SPECS: &str = r"\b(built|estimate|health|once|trading)\.spec\.ts";
+
 #[test]
 fn the_page_works_in_a_browser_while_nodes_are_killed() {
+    run_specs("--grep");
+}
+
+#[test]
+fn the_other_screens_work_in_a_browser() {
+    run_specs("--grep-invert");
+}
+
+fn run_specs(filter: &str) {
     let Some(Browser { node, chromium, page }) = Browser::find() else { return };
     let tested = Command::new(node)
         .arg(page.join("node_modules/@playwright/test/cli.js"))
-        .arg("test")
+        .args(["test", filter, MAIN_SPECS])
         .current_dir(page)
         .env("CHROMIUM", chromium)
         .env("LOCKSTEP", support::lockstep())

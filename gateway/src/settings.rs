@@ -54,7 +54,7 @@ pub struct GatewaySettings {
 const SUCCESSOR_PATIENCE: Nanos = Nanos::SECOND;
 /// How long a gateway waits for any answer before it rejects orders, unless a failover may take longer.
 const MIN_ANSWER_PATIENCE: Nanos = Nanos::SECOND;
-/// With a shorter command window, its watermarks alone keep the queue short.
+/// The lowest value of the limit on unanswered requests. A small `rings.commands` already keeps the queue short.
 const MIN_UNANSWERED_LIMIT: usize = 4_096;
 
 impl GatewaySettings {
@@ -96,7 +96,7 @@ impl GatewaySettings {
             divergence: configuration.divergence,
             backpressure: BackpressureLimits {
                 engine_backlog: rings.engine,
-                // Below the high watermark of the command window, so that an overload reaches it first.
+                // The ring rejects requests when it is 90% full. Stay below that, or an overload would not be detected.
                 max_unanswered: (rings.commands / 4 * 3).max(MIN_UNANSWERED_LIMIT),
                 // Long enough that a normal failover causes no rejections.
                 leader_timeout: Nanos(2 * configuration.timing.failover.0),

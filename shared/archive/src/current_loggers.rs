@@ -66,8 +66,10 @@ pub fn current_loggers(loggers: &[Peer]) -> Result<Vec<Peer>, NoCurrentLogger> {
     }
 }
 
-/// Asks `loggers` once for the latest epoch. Also returns whether a majority of the voters has answered, without which
-/// there may be a later one. It waits for no logger beyond that majority, so that a frozen one delays no halt.
+/// Returns the highest epoch that `loggers` report, and whether a quorum has responded.
+///
+/// Without a quorum, a higher epoch may exist. The call returns as soon as it has a quorum, so that an unresponsive
+/// logger does not delay an operator's halt.
 #[must_use]
 pub fn latest_epoch(loggers: &[Peer]) -> (Epoch, bool) {
     let (mut latest, mut answers) = (Epoch(0), Vec::new());

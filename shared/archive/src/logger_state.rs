@@ -115,12 +115,14 @@ impl StateClient {
     }
 }
 
-/// Asks all `loggers` at once, and yields the answers as they arrive: the logger's index, its state and that state's age.
+/// Queries all `loggers` in parallel, and yields their responses in order of arrival.
+///
+/// Each item is the logger's index in `loggers`, and the result of [`StateClient::ask`].
 pub(crate) fn ask_each(loggers: &[Peer]) -> impl Iterator<Item = (usize, (LoggerState, Nanos))> {
     let (sender, answers) = std::sync::mpsc::channel();
     for (index, logger) in loggers.iter().copied().enumerate() {
         let sender = sender.clone();
-        // The thread ends by the client's timeouts, even if nobody waits for it any longer.
+        // The thread is not joined, so that the caller can stop early. The connect and read timeouts end it.
         std::thread::spawn(move || {
             if let Ok(answer) = StateClient::new(logger).ask() {
                 let _ = sender.send((index, answer));

@@ -17,15 +17,18 @@ use wire::Nanos;
 /// The delay never limits the window to fewer requests than this. A smaller window would lower the throughput,
 /// because the loggers sync many commands at once.
 pub const MIN_WINDOW: u32 = 256;
-/// The bounds of the limit on unanswered requests once the window has reached its [maximum](FairWindow::set_max_len).
-/// Clients that wait for their answers never fill it, so this is an overload. A longer queue would then only delay
-/// the members that send little, and the operators, whose halt waits behind the windows of all gateways.
+/// During an overload, the number of unanswered requests is limited to a value between these two.
+///
+/// An overload begins when that number reaches its [hard limit](FairWindow::set_max_len), which clients that wait for
+/// their responses never reach. A longer queue would add no throughput. It would only delay other members' requests and
+/// an operator's halt.
 const MIN_OVERLOAD_WINDOW: u64 = 1_024;
 const MAX_OVERLOAD_WINDOW: u64 = 4_096;
 /// The target delay is this fraction of the patience (see [`Progress::patience`]): 31 ms by default.
 const TARGET_DIVISOR: u64 = 32;
 /// A queue counts as standing while its delay exceeds this fraction of the patience: 250 ms by default. That
-/// is well above the delay of a busy cluster that keeps up. An overload is over when the window has not been full for as long.
+/// is well above the delay of a busy cluster that keeps up.
+/// An overload ends once the window has had free capacity for the same time.
 const STANDING_DIVISOR: u64 = 4;
 /// Members count as competing for this many times the patience after two had requests in the window. A member
 /// that sends one order every few seconds therefore finds a short queue.
@@ -104,14 +107,14 @@ pub struct FairWindow {
     delay_limit: Option<(u64, Nanos)>,
     competing_until: Nanos,
     max_len: Option<u64>,
-    /// Until when `max_len` is lowered for an overload.
+    /// When the current overload ends, unless the window fills again.
     overloaded_until: Nanos,
     limiting_until: Nanos,
 }
 
 impl FairWindow {
-    /// Sets the size at which the window is full whatever its delay. Clients can send that many requests before any
-    /// delay has been measured.
+    /// Sets a hard limit on unanswered requests. The limit by delay reacts only after about a second, in which clients
+    /// could build up a long queue.
     pub fn set_max_len(&mut self, max_len: u64) {
         self.max_len = Some(max_len);
     }
@@ -135,7 +138,8 @@ impl FairWindow {
     fn detect_overload(&mut self) {
         if self.current_max_len(RequestClass::Order).is_some_and(|limit| self.requests.len() as u64 >= limit)
         {
-            // The clock advances by at most this fraction in one step, so no pause of the gateway ends an overload.
+            // If the gateway's process is paused, `advance_clock` counts at most this interval. The extra nanosecond
+            // keeps the overload in effect after such a pause.
             self.overloaded_until = self.clock.saturating_add(Nanos(self.fraction(STANDING_DIVISOR).0 + 1));
         }
     }
@@ -151,7 +155,8 @@ impl FairWindow {
             RequestClass::Order | RequestClass::Query => {
                 (self.throughput / 2).clamp(MIN_OVERLOAD_WINDOW, MAX_OVERLOAD_WINDOW)
             }
-            // A cancel beyond its share is not rejected but waits, and so does all later input of its session.
+            // Cancels get the largest limit. An excess cancel is not rejected: the gateway stops reading its session
+            // until there is room, which also delays all of that session's later requests.
             RequestClass::Cancel | RequestClass::MassCancel => MAX_OVERLOAD_WINDOW,
         }))
     }

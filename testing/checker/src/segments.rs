@@ -445,7 +445,8 @@ fn rest_is_zero(file: &mut BufReader<File>) -> io::Result<bool> {
         if bytes.is_empty() {
             return Ok(true);
         }
-        // Comparing slices is fast even in builds that do not optimize this crate. A segment has many MiB of zeros.
+        // All bytes are zero if the first is, and each equals its predecessor. This comparison uses `memcmp`, which is
+        // fast even in unoptimized test builds.
         if bytes[0] != 0 || bytes[1..] != bytes[..bytes.len() - 1] {
             return Ok(false);
         }

@@ -161,7 +161,8 @@ pub fn with_makers(seed: u64) -> Plan {
 pub fn with_floods(seed: u64) -> Plan {
     let mut plan = Plan { has_floods: true, ..with_maker_rates(seed, &[50_000]) };
     plan.configuration.rings.uncommitted = UncommittedLimit::fixed(64);
-    // The short rings leave cancels little room to wait for a record. With the long one, only the limit on unanswered requests causes rejections.
+    // With 64 or 128 slots, the command ring can fill while a cancel waits for earlier rejections to be logged. With
+    // 1,024, requests are rejected only because too many are unanswered.
     plan.configuration.rings.commands = [64, 128, 1_024][seed as usize / 3 % 3];
     plan
 }

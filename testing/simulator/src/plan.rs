@@ -91,7 +91,8 @@ pub struct Plan {
     pub recovery: Option<Scenario>,
     /// Market makers trade beside the other clients.
     pub has_makers: bool,
-    /// Those in FIX send bursts of orders and cancels, and gateways admit only `rings.uncommitted` unanswered requests.
+    /// The FIX market makers overload the gateways with bursts of orders and cancels. To make that possible with few
+    /// requests, each gateway's limit on unanswered requests is lowered to `rings.uncommitted`.
     pub has_floods: bool,
     /// Most of the binary client's transfers come in full batches, which fill rings by their bytes.
     pub has_long_batches: bool,

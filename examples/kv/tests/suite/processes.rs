@@ -71,7 +71,7 @@ fn removing_a_password_ends_its_caller_and_its_subscriptions() {
     std::fs::write(cluster.directory.path().join("cluster.credentials"), "# nobody\n").unwrap();
     let is_refused = |error| matches!(error, lockstep_cluster::Error::Refused(_));
     assert!(subscription.next_within(PATIENCE).unwrap().is_err_and(is_refused));
-    // A client tries to log on until its timeout.
+    // The client retries a rejected logon until its timeout, which would be two minutes here.
     client.set_timeout(std::time::Duration::from_secs(5));
     assert!(client.request("get colour").is_err());
 }

@@ -5,7 +5,7 @@ use crate::support;
 use crate::support::browser::Browser;
 use std::process::Command;
 
-/// The specs that CI runs for every change. All of them together occupy two cores for seven minutes.
+/// The Playwright specs that CI runs for every change. The others run at night, because the whole suite takes seven minutes.
 const MAIN_SPECS: &str = r"\b(built|estimate|health|once|trading)\.spec\.ts";
 
 #[test]

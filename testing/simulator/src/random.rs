@@ -62,11 +62,12 @@ impl Random {
         &of[self.index(of.len())]
     }
 
-    /// A time with a long tail: most are below `mean`, half of the rest below twice that, and so on.
-    pub const fn tailed(&mut self, mean: Nanos) -> Nanos {
+    /// A time with a long tail: most are below `scale`, half of the rest below twice that, and so on. The mean is twice
+    /// `scale`.
+    pub const fn tailed(&mut self, scale: Nanos) -> Nanos {
         let doublings = self.next().trailing_zeros(); // each is half as likely as the one before
         let doublings = if doublings > 6 { 6 } else { doublings };
-        Nanos(self.below((mean.0 << doublings) + 1))
+        Nanos(self.below((scale.0 << doublings) + 1))
     }
 }
 

@@ -13,8 +13,9 @@ use wire::{Nanos, ReasonText};
 /// The indexes of the two members among the clients.
 const GREEDY: usize = 0;
 const POLITE: usize = 1;
-/// The greedy member sends about 3,000 requests a second, and leaves up to 1,500 unanswered.
-const GREEDY_THINK_TIME: Nanos = Nanos::from_micros(330);
+/// The greedy member sends about 3,000 requests a second, and leaves up to 1,500 unanswered. Its mean pause is twice this
+/// time. The rate must be well above the log's, or the queue grows too slowly to be limited before [`CHECKED_FROM`].
+const GREEDY_THINK_TIME: Nanos = Nanos::from_micros(165);
 const MAX_GREEDY_IN_FLIGHT: usize = 1_500;
 
 /// When the checks of fairness begin. The gateway reacts to overload only after a second of long delays, and its backlog

@@ -61,6 +61,24 @@ impl Venue {
         HttpConnection::open(self.admin, Some("bench"))
     }
 
+    /// Creates a verified customer with ten million of each of `assets` in `account`, and returns its token.
+    pub(super) fn add_customer(
+        &self,
+        account: &str,
+        scopes: &[&str],
+        assets: &[&str],
+    ) -> anyhow::Result<String> {
+        let operator = &mut self.operator()?;
+        let body = json!({ "account": account, "verification": "verified", "scopes": scopes });
+        let created = instruct(operator, "participants", body)?;
+        for asset in assets {
+            let id = format!("{account} {asset}");
+            let body = json!({ "type": "deposit", "account": account, "asset": asset, "amount": "10000000", "id": id });
+            instruct(operator, "movements", body)?;
+        }
+        created["secret"].as_str().map(str::to_owned).context("the answer has no token")
+    }
+
     pub(super) fn stop(self) -> anyhow::Result<()> {
         self.cluster.stop().context("the cluster did not shut down cleanly")
     }

@@ -1,14 +1,15 @@
 //! `lockstep bench web-orders`: how many orders a web node answers, and its CPU time for each: singly over HTTP, in batches, and over
-//! WebSockets.
+//! WebSockets. The orders are a member's, except for batches from customers with API keys and named accounts.
 
 use super::machine::thread_times;
-use super::{from_seconds, median, micros, temporary_directory};
+use super::venue::{Venue, instruct};
+use super::{from_seconds, median, micros};
 use crate::clients::web::{HttpConnection, WebSocketListeners};
 use anyhow::{Context, ensure};
 use cluster::Role;
-use exchange_config::ExchangeConfiguration as _;
-use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
-use node::{Clock, Configuration, Shutdown};
+use launcher::{LocalPlan, Shape, binaries_beside_this_one, token_of};
+use node::{Clock, Shutdown};
+use serde_json::json;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
@@ -21,12 +22,15 @@ const IN_FLIGHT: usize = 100;
 const BATCH: usize = 20;
 /// The orders rest, so the engines need room for this many a second.
 const MAX_RATE: u64 = 200_000;
+/// Enough that none of them reaches its limit of open orders.
+const CUSTOMERS: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Channel {
     Single,
     Batch,
     WebSocket,
+    Customers,
 }
 
 /// The options of the benchmark.
@@ -38,24 +42,26 @@ pub struct WebOrdersArgs {
     /// Seconds of each run.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
-    /// How the orders are sent.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "single,batch,web-socket")]
+    /// How a member sends the orders. `customers` send batches, with API keys and from named accounts.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "single,batch,web-socket,customers")]
     only: Vec<Channel>,
     /// Alternate runs with the binaries in this directory, for comparison.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
 }
 
-/// Sends requests of so many orders over several connections until a time, and returns the number of orders.
+/// Sends requests of so many orders over several connections until a time, with `tokens` in turn. Returns the number of orders.
 fn post(
     api: SocketAddrV4,
+    tokens: &[String],
     (path, body, orders): (&str, &str, usize),
     clock: Clock,
     until: Nanos,
 ) -> anyhow::Result<usize> {
     let send = || {
-        let (mut connection, mut sent) = (HttpConnection::open(api, Some(&token_of(1)))?, 0);
-        while clock.now() < until {
+        let (mut connection, mut sent) = (HttpConnection::open(api, None)?, 0);
+        for token in tokens.iter().cycle().take_while(|_| clock.now() < until) {
+            connection.use_token(token);
             let answer = connection.request("POST", path, body)?;
             ensure!(answer.status < 300 && !answer.body.contains("\"error\""), "rejected: {}", answer.body);
             sent += orders;
@@ -85,32 +91,35 @@ fn stream(api: SocketAddrV4, clock: Clock, until: Nanos) -> anyhow::Result<usize
 
 /// Orders a second, and the microseconds for each in the web node and in its busiest thread.
 fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; 3]> {
-    let directory = temporary_directory()?;
     // Release 0.6.0 does not sync by default.
     let more = "[log]\ndurability = \"synced\"\n[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n"
         .to_owned()
         + &super::resting::limits(seconds * MAX_RATE);
     let local_events = super::build_rules::of(binaries)?.has_local_events();
-    let plan =
-        LocalPlan { webs: 1, event_journals: 2, local_events, more, ..LocalPlan::of(Shape::ThreeHosts) };
-    let configuration =
-        Configuration::load(&super::build_rules::write_plan(&plan, directory.path(), binaries)?)?;
-    let api = configuration.nodes_of(Role::Web).find_map(|web| web.api).context("a web node is planned")?;
-    let mut cluster = LocalCluster::start(configuration, binaries)?;
-    cluster.wait_until_ready(shutdown)?;
-    cluster.wait_until_settled(from_seconds(30), shutdown)?;
+    let plan = LocalPlan { event_journals: 2, local_events, more, ..LocalPlan::of(Shape::ThreeHosts) };
+    let venue = Venue::start_with(plan, binaries, shutdown)?;
+    let tokens = if channel == Channel::Customers {
+        instruct(&mut venue.operator()?, "trust", json!({}))?;
+        let add = |number| venue.add_customer(&format!("users:{number}"), &["trade"], &["USD"]);
+        (0..CUSTOMERS).map(add).collect::<anyhow::Result<_>>()?
+    } else {
+        vec![token_of(1)]
+    };
+    let (api, cluster) = (venue.api, &venue.cluster);
     let web = cluster.processes_of(Role::Web).into_iter().next().context("the web node runs")?;
     let (clock, before) = (cluster.clock(), thread_times(web)?);
     let until = clock.now().saturating_add(from_seconds(seconds));
     let batch = format!(r#"{{"requests":[{}]}}"#, vec![format!(r#"{{"place":{ORDER}}}"#); BATCH].join(","));
     let orders = match channel {
-        Channel::Single => post(api, ("/v1/order", ORDER, 1), clock, until),
-        Channel::Batch => post(api, ("/v1/order/batch", &batch, BATCH), clock, until),
+        Channel::Single => post(api, &tokens, ("/v1/order", ORDER, 1), clock, until),
+        Channel::Batch | Channel::Customers => {
+            post(api, &tokens, ("/v1/order/batch", &batch, BATCH), clock, until)
+        }
         Channel::WebSocket => stream(api, clock, until),
     }? as f64;
     let spent = |(thread, time)| time - before.get(&thread).unwrap_or(&0);
     let spent: Vec<u64> = thread_times(web)?.into_iter().map(spent).collect();
-    cluster.kill_all();
+    venue.cluster.kill_all();
     let [all, busiest] = [spent.iter().sum(), spent.iter().copied().max().unwrap_or(0)].map(micros);
     Ok([orders / seconds as f64, all / orders, busiest / orders])
 }

@@ -28,16 +28,9 @@ pub(super) fn open_market(venue: &Venue) -> anyhow::Result<()> {
 impl Customer {
     /// With money, a second account, and so many keys.
     pub(super) fn create(venue: &Venue, keys: usize) -> anyhow::Result<Self> {
-        let (operator, account) = (&mut venue.operator()?, format!("users:{:016x}", rand::random::<u64>()));
-        let body = json!({ "account": account, "verification": "verified", "scopes": SCOPES });
-        let token = instruct(operator, "participants", body)?["secret"].as_str().map(str::to_owned);
-        for asset in ["USD", "BTC"] {
-            let id = format!("{account} {asset}");
-            let body = json!({ "type": "deposit", "account": account, "asset": asset, "amount": "10000000", "id": id });
-            instruct(operator, "movements", body)?;
-        }
-        let mut customer =
-            Self { api: venue.api, account, tokens: vec![token.context("the answer has a token")?] };
+        let account = format!("users:{:016x}", rand::random::<u64>());
+        let token = venue.add_customer(&account, &SCOPES, &["USD", "BTC"])?;
+        let mut customer = Self { api: venue.api, account, tokens: vec![token] };
         let connection = &mut customer.connect(0)?;
         insist(connection, "POST", "/v1/wallet/accounts", &customer.fill_in(r#"{"account":"$me:0"}"#, 0))?;
         for _ in 1..keys {

@@ -6,6 +6,7 @@ use crate::process_support::{OtherNodes, Sequencer, configuration_with, start_lo
 use crate::support::{History, cluster};
 use journal::{Journal, Options, Stream};
 use launcher::NodeProcess;
+use rustix::process::Signal;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -251,7 +252,7 @@ fn a_failed_sync_ends_the_incarnation_and_the_log_is_written_again() {
     assert_eq!(second.incarnation, Incarnation(0), "no node may count on it");
     other_nodes.admit(second.token, 4);
     sequencer.publish_up_to(&mut other_nodes, 5_000);
-    run_tool("kill", &["-TERM", &running.id().as_raw_nonzero().to_string()]);
+    running.signal(Signal::TERM);
     assert!(running.wait().unwrap().success());
     disk.mount_again();
     assert_eq!(disk.verify().last, history.position(5_000), "it is on the disk");

@@ -62,8 +62,8 @@ impl Random {
         &of[self.index(of.len())]
     }
 
-    /// A time with a long tail: most are below `scale`, half of the rest below twice that, and so on. The mean is twice
-    /// `scale`.
+    /// A random duration from a heavy-tailed distribution, with a mean of twice `scale`. It is uniform between zero and
+    /// `scale` times 2^n, where n is geometrically distributed and at most 6.
     pub const fn tailed(&mut self, scale: Nanos) -> Nanos {
         let doublings = self.next().trailing_zeros(); // each is half as likely as the one before
         let doublings = if doublings > 6 { 6 } else { doublings };

@@ -13,8 +13,8 @@ use wire::{Nanos, ReasonText};
 /// The indexes of the two members among the clients.
 const GREEDY: usize = 0;
 const POLITE: usize = 1;
-/// The greedy member sends about 3,000 requests a second, and leaves up to 1,500 unanswered. Its mean pause is twice this
-/// time. The rate must be well above the log's, or the queue grows too slowly to be limited before [`CHECKED_FROM`].
+/// The greedy member's pause between requests averages twice this value, so it sends about 3,000 a second. That must be
+/// well above what the log can commit, or the gateway detects the overload only after [`CHECKED_FROM`].
 const GREEDY_THINK_TIME: Nanos = Nanos::from_micros(165);
 const MAX_GREEDY_IN_FLIGHT: usize = 1_500;
 

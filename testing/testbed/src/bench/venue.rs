@@ -61,7 +61,8 @@ impl Venue {
         HttpConnection::open(self.admin, Some("bench"))
     }
 
-    /// Creates a verified customer with ten million of each of `assets` in `account`, and returns its token.
+    /// Creates a verified customer who owns `account`, and deposits ten million units of each asset there.
+    /// Returns the bearer token of the customer's API key.
     pub(super) fn add_customer(
         &self,
         account: &str,

@@ -1,5 +1,5 @@
 //! `lockstep bench web-orders`: how many orders a web node answers, and its CPU time for each: singly over HTTP, in batches, and over
-//! WebSockets. The orders are a member's, except for batches from customers with API keys and named accounts.
+//! WebSockets. One more case sends the batches as customers, whose API keys and named accounts cost extra checks.
 
 use super::machine::thread_times;
 use super::venue::{Venue, instruct};
@@ -22,7 +22,7 @@ const IN_FLIGHT: usize = 100;
 const BATCH: usize = 20;
 /// The orders rest, so the engines need room for this many a second.
 const MAX_RATE: u64 = 200_000;
-/// Enough that none of them reaches its limit of open orders.
+/// The orders are spread over this many customers, so that none reaches its limit on open orders.
 const CUSTOMERS: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -42,7 +42,7 @@ pub struct WebOrdersArgs {
     /// Seconds of each run.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
-    /// How a member sends the orders. `customers` send batches, with API keys and from named accounts.
+    /// The cases to measure. In `customers`, customers with API keys send batches. In the others, one member sends all orders.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "single,batch,web-socket,customers")]
     only: Vec<Channel>,
     /// Alternate runs with the binaries in this directory, for comparison.
@@ -50,7 +50,8 @@ pub struct WebOrdersArgs {
     binaries: Option<PathBuf>,
 }
 
-/// Sends requests of so many orders over several connections until a time, with `tokens` in turn. Returns the number of orders.
+/// Posts `body`, which contains `orders` orders, repeatedly over several connections until the time `until`. Each connection
+/// rotates through the bearer `tokens`. Returns the total number of orders accepted.
 fn post(
     api: SocketAddrV4,
     tokens: &[String],
